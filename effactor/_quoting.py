@@ -81,9 +81,10 @@ class SharedObjects:
         for name in self.names_by_id.values():
             each = self.by_name[name]
             # A repr may be expensive, so it is made only if the text could contain it.
-            if isinstance(each, str | bytes) or type(each).__name__ in text:
+            cls = class_of(each)
+            if cls in {str, bytes} or (cls.__module__ != "builtins" and cls.__name__ in text):
                 written = _guarded(repr, each)
-                if written not in {"", "[]", "{}"}:
+                if written:
                     text = text.replace(written, f"<{name}>")
         return text
 
@@ -151,14 +152,18 @@ def error_text(error: object, width: int = 400) -> str:
     """Write an error as the last line of a traceback does, in at most *width* characters."""
     name = type(error).__name__
     if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
-        # It would write out its arguments.
+        # It would write out its arguments, among them the hidden fields of a dataclass.
+        if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
+            return quoted(error, width)
         error = error.args[0] if len(error.args) == 1 else error.args or ""
+    cls = class_of(error)  # not `isinstance`, which a proxy answers for its object
+    part: Any = error
     if _shared_name(error) is not None:
         text = quoted(error, width)
-    elif isinstance(error, BaseException):
-        text = text_of(error)
-    elif isinstance(error, str):
-        text = _without_shared(error)
+    elif issubclass(cls, BaseException):
+        text = text_of(part)
+    elif issubclass(cls, str):
+        text = _without_shared(part)
     else:
         text = quoted(error, width)
     return one_line(without_addresses(f"{name}: {text}" if text else name), width)
@@ -289,6 +294,8 @@ def _partial(value: Any, room: int, level: int) -> str:
 
 
 def _text(value: Any, room: int, _level: int) -> str:
+    if type(value) is str:
+        value = _without_shared(value)  # as in `Down(f"{gateway} is down")`
     return repr(value[:room])
 
 

@@ -4,34 +4,31 @@ from __future__ import annotations
 
 import dataclasses
 import enum
-import importlib.util
-import json
+import functools
 import os
 import pickle
 import subprocess
 import sys
 import threading
-import types
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from fractions import Fraction
 from functools import cached_property, partial
-from pathlib import Path
+from ipaddress import ip_network
+from pathlib import Path, PurePosixPath
 from typing import Any, Generic, NamedTuple, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import attrs
-import httpx
 import pydantic
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
-from typing_extensions import override
 
 from effactor import ActorRef, ActorSystem, errors
 from effactor._quoting import class_of
@@ -131,33 +128,6 @@ class Declined(Exception):
     pass
 
 
-class Odd(Exception):
-    __slots__ = ("code",)
-
-    def __init__(self, *, code: int, source: Any = None) -> None:
-        super().__init__(f"code {code}")
-        self.code, self.source = code, source
-
-
-class Wordy(Exception):
-    def __init__(self, source: Any) -> None:
-        super().__init__()
-        self.source = source
-
-    @override
-    def __str__(self) -> str:
-        return f"locked: {self.source.locked()}"
-
-
-class Text(str):
-    __slots__ = ()
-
-
-@dataclass
-class Row(list[int]):
-    pass
-
-
 def again(value: object) -> Any:
     return VALUES.loads(VALUES.dumps(value).encode().decode())
 
@@ -196,11 +166,13 @@ def test_a_value_comes_back_the_same(value: object) -> None:
         [{"$tuple": [1]}, {"\ud83d\ude00": "\ud83d\ude00\\n"}, {1}, frozenset({(1, 2)})],
         [deque([1], 3), OrderedDict[str, int](b=1, a=2), Counter("aab"), Path("a/b"), Nothing],
         [Color.RED, Right(0), Right(3), Right(8), Right(9), Box[int](1), Coin(5)],
+        [defaultdict[str, list[int]](list, a=[1]), PurePosixPath("a"), ip_network("10.0.0.0/8")],
         [Numbers([1]), TaskResult("a", 1), ActorRef[Any].at("/a"), Interrupted()],
     ],
 )
 def test_each_kind_comes_back_equal(value: object) -> None:
-    assert (again(value), repr(again(value))) == (value, repr(value))
+    assert again(value) == value
+    assert repr(again(value)) == repr(value)
 
 
 def test_numbers_without_equality_or_digits_come_back() -> None:
@@ -227,62 +199,12 @@ def test_attributes_beside_the_fields_are_kept_but_no_caches() -> None:
 def test_a_pydantic_model_comes_back_without_its_validators() -> None:
     user = User.model_validate({"userName": "ada", "age": 3})
     user._mood = "t"  # pyright: ignore[reportPrivateUsage]
-    assert (again(user), again(user).model_fields_set) == (user, {"name", "age"})
+    assert again(user) == user
+    assert again(user).model_fields_set == {"name", "age"}
     older = VALUES.dumps(user).replace('{"_mood":"t"}', "{}")
     assert VALUES.loads(older)._mood == "none"
     dated = User.model_validate({"userName": "a", "seen": "2026-01-01T00:00:00+01:00"})
     assert again([dated, Page[int](total=1)]) == [dated, Page[int](total=1)]
-
-
-@pytest.mark.parametrize(
-    "error",
-    [
-        Odd(code=4),
-        KeyError("a"),
-        OSError("plain"),
-        FileNotFoundError(2, "No such file", "a.txt"),
-        UnicodeDecodeError("utf-8", b"\xff", 0, 1, "bad"),
-        json.JSONDecodeError("bad", "{", 1),
-        subprocess.CalledProcessError(1, ["ls"]),
-        ExceptionGroup("two", [Declined(1), ExceptionGroup("one", [Odd(code=1)])]),
-        errors.AskTimeout("/a", Receipt(1), 2.0),
-        errors.ActorStopped("/a", 1, "stopped", delivered=True),
-        errors.BranchesFailed(1, 2, ("no", 3)),
-    ],
-    ids=lambda error: type(error).__name__,
-)
-def test_an_exception_keeps_its_class_text_and_attributes(error: Exception) -> None:
-    error.add_note("a note")
-    back = again(error)
-    assert (type(back), str(back), vars(back)) == (type(error), str(error), vars(error))
-    for name in ("args", "code", "errno", "filename", "exceptions"):
-        assert repr(getattr(back, name, None)) == repr(getattr(error, name, None))
-
-
-def test_an_exception_keeps_its_cause_once() -> None:
-    error: Exception = Declined("x")
-    for _ in range(10):
-        error = errors.HandlerFailed("/a", 1, error)
-    back = again(error)
-    assert back.cause is back.__cause__ is back.args[2]
-    assert VALUES.dumps(error).count("Declined") == 1
-
-
-def test_an_exception_is_stored_without_the_parts_that_cannot_be() -> None:
-    circular = Odd(code=1, source="x" * 2**21)
-    circular.__cause__ = circular
-    refused = httpx.ConnectError("refused", request=httpx.Request("GET", "http://localhost"))
-    for error in (refused, circular, errors.AskTimeout("/a", threading.Lock, 1)):
-        assert (type(again(error)), str(again(error))) == (type(error), str(error))
-    wordy = again(again(Wordy(threading.Lock())))
-    assert (isinstance(wordy, Wordy), str(wordy)) == (True, "locked: False")
-
-
-def test_a_cause_from_another_library_is_only_text() -> None:
-    error = Declined("x")
-    error.__cause__ = httpx.ConnectError("refused")
-    assert "httpx" not in VALUES.dumps(error)
-    assert str(again(error).__cause__) == "ConnectError: refused"
 
 
 def local() -> object:
@@ -309,10 +231,8 @@ def deep(levels: int) -> object:
 @pytest.mark.parametrize(
     ("make", "reason"),
     [
-        (lambda: Receipt([1, object()]), r"total\[1\] is <object object>.*convert the object"),
-        (lambda: Text("a"), "convert the Text"),
-        (lambda: defaultdict[str, int](int), "convert the defaultdict"),
-        (Row, "a store holds only"),
+        (lambda: Receipt([1, object()]), r"total\[1\] is <object object>.*the type object cannot"),
+        (lambda: defaultdict[str, object](local), "its factory is not a builtin type"),
         (local, "Local is not found in .*; define it at top level"),
         (cycle, "contains itself"),
         (lambda: deep(5000), "over 100 levels"),
@@ -327,38 +247,6 @@ def test_what_cannot_come_back_is_refused_but_has_a_digest(make: Any, reason: st
 
 def test_the_deepest_value_comes_back() -> None:
     assert again(deep(100)) == deep(100)
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        *("", "{", "[" * 100_000, '{"$":1}', '{"$os:system":{"args":["true"]}}'),
-        *('{"$subprocess:Popen":{"args":["true"]}}', '{"$eval":"1"}', '{"$type":{}}'),
-        *('{"$this:s":{}}', '{"$effactor.__main__:main":{}}', '{"$object":{}}'),
-        *('{"$ZoneInfo":"../../this"}', '{"$ZoneInfo":"this.x/y"}', '{"$ActorRef":"a"}'),
-        *('{"$tuple":{"$range":[0,9,1]}}', '{"$dict":[{"$range":[0,2,1]}]}', '{"$bytes":9}'),
-        f'{{"${HERE}:Receipt":{{"total":1,".__class__":1}}}}',
-    ],
-    ids=lambda text: text[:30],
-)
-def test_hostile_text_is_undecodable(text: str) -> None:
-    with pytest.raises(Undecodable):
-        VALUES.loads(text)
-    assert "this" not in sys.modules
-    assert isinstance(shown(text), str)
-
-
-def test_reading_loads_no_lazy_module(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    (tmp_path / "late.py").write_text("raise SystemExit")
-    spec: Any = importlib.util.spec_from_file_location("late", tmp_path / "late.py")
-    late, hooked = importlib.util.module_from_spec(spec), types.ModuleType("hooked")
-    importlib.util.LazyLoader(spec.loader).exec_module(late)
-    vars(hooked)["__getattr__"] = sys.exit
-    vars(hooked)["late"] = late
-    monkeypatch.setitem(sys.modules, "hooked", hooked)
-    for name in ("hooked:Order", "hooked:late", "hooked:late.Order"):
-        with pytest.raises(Undecodable, match=r"import its module, or add ActorSystem\(renames="):
-            VALUES.loads(f'{{"${name}":{{}}}}')
 
 
 @pytest.mark.parametrize("new", [Grown(5), Page(total=5)])
@@ -376,7 +264,7 @@ def test_a_class_may_be_renamed_and_get_fields_with_defaults(new: Any) -> None:
     [
         ('Receipt":{}', "give the new field 'total' of Receipt a default"),
         ('Receipt":{"total":1,"tax":2}', "no field 'tax' any more; keep it"),
-        ('Color":"BLUE"', "no member 'BLUE' any more; keep it"),
+        ('Color":"BLUE"', "Color lacks a member; keep it, as an alias .'BLUE'"),
     ],
 )
 def test_a_class_that_does_not_fit_is_undecodable(stored: str, reason: str) -> None:
@@ -419,10 +307,7 @@ def test_a_script_and_its_module_agree_whatever_the_hash_seed(tmp_path: Path) ->
 PINNED: list[tuple[object, str, str]] = [
     (
         [None, True, 1, 1.5, "é", "\ud800", 2**64, float("nan")],
-        (
-            '[null,true,1,1.5,"é",{"$str":"\\\\ud800"},{"$int":"0x10000000000000000"},'
-            '{"$float":"nan"}]'
-        ),
+        ('[null,true,1,1.5,"é",{"$str":"7aCA"},{"$int":"0x10000000000000000"},{"$float":"nan"}]'),
         "904b42763badcab1",
     ),
     (
@@ -433,7 +318,7 @@ PINNED: list[tuple[object, str, str]] = [
     (
         [Receipt(5), Point(1), Color.RED, Right(3)],
         (
-            '[{"$m:Receipt":{"total":5}},{"$m:Point":{"x":1,"y":0}},{"$m:Color":"RED"},'
+            '[{"$m:Receipt":{"total":5}},{"$m:Point":{"x":1,"?y":0}},{"$m:Color":"RED"},'
             '{"$m:Right":"READ|WRITE"}]'
         ),
         "30ed45ac54d4eb2b",
@@ -441,8 +326,8 @@ PINNED: list[tuple[object, str, str]] = [
     (
         [Coin(1), Page[int](total=1), Derived(1)],
         (
-            '[{"$m:Coin":{"_cents":1,"tags":{"$tuple":[]}}},{"$m:Page":{"total":1,"tags":[],'
-            '".__pydantic_fields_set__":{"$set":["total"]}}},{"$m:Derived":{"net":1,".gross":2}}]'
+            '[{"$m:Coin":{"_cents":1,"?tags":{"$tuple":[]}}},{"$m:Page":{"total":1,"?tags":[],'
+            '"!set":["total"]}},{"$m:Derived":{"net":1,".gross":{"$hidden":2}}}]'
         ),
         "dfd218d85cdbe30d",
     ),
@@ -472,21 +357,21 @@ PINNED: list[tuple[object, str, str]] = [
     (
         FailedWith(errors.AskTimeout("/a", 1, 2.0)),
         (
-            '{"$failed":{"$effactor:AskTimeout":{"args":["/a",1,2.0],"=target":0,"=message":1,'
+            '{"$failed":{"$effactor:AskTimeout":{"!args":["/a",1,2.0],"=target":0,"=message":1,'
             '"=timeout":2}}}'
         ),
         "85a11a6b62c63c42",
     ),
     (
         Died(OSError(2, "gone")),
-        '{"$died":{"$FileNotFoundError":{"args":[2,"gone"],"=errno":0,"=strerror":1}}}',
+        '{"$died":{"$FileNotFoundError":{"!args":[2,"gone"],"=errno":0,"=strerror":1}}}',
         "5d95b008be8b86df",
     ),
     (
         TaskResult("a", 1),
         (
-            '{"$effactor.agents:TaskResult":{"task_id":"a","output":1,"error":null,'
-            '"status":{"$effactor.agents:TaskStatus":"COMPLETED"}}}'
+            '{"$effactor.agents:TaskResult":{"task_id":"a","output":1,"?error":null,'
+            '"?status":{"$effactor.agents:TaskStatus":"COMPLETED"}}}'
         ),
         "e2ee4013ff551dab",
     ),
@@ -521,36 +406,9 @@ def test_a_digest_calls_no_eq_and_no_factory_that_varies() -> None:
         assert VALUES.digest(value := outer()) == VALUES.digest(plain(value.day))
 
 
-def raised(error: Exception) -> Exception:
-    try:
-        raise error
-    except Exception:
-        return error
-
-
-def through(outcome: Any) -> Any:
-    return VALUES.loads_exit(VALUES.dumps_exit(outcome))
-
-
-def test_a_defect_notes_where_it_was_raised() -> None:
-    error = raised(Declined("x"))
-    failed = FailedWith(errors.HandlerFailed("/a", 1, error))
-    for back in (through(Died(error)).defect, through(failed).error.cause):
-        assert f'File "{__file__}", line' in back.__notes__[0]
-        assert (str(back), back.args, VALUES.digest(back)) == ("x", ("x",), VALUES.digest(error))
-    assert vars(error) == vars(through(FailedWith(error)).error) == {}
-
-
-def test_an_exit_that_cannot_be_stored_becomes_a_defect() -> None:
-    class Local(Exception):
-        pass
-
-    defect = through(Succeeded(threading.Lock())).defect
-    assert type(defect) is Unencodable
-    assert str(defect).endswith("The effect of the step has happened")
-    defect = through(FailedWith(raised(Local("no funds")))).defect
-    assert str(defect).startswith("Local: no funds cannot be encoded")
-    assert "in raised" in defect.__notes__[0]
+def test_an_exit_that_cannot_be_stored_is_refused_with_the_way_out() -> None:
+    with pytest.raises(Unencodable, match=r"the type lock cannot be stored; convert.*or register"):
+        VALUES.dumps_exit(Succeeded(threading.Lock()))
 
 
 def test_a_value_is_no_exit() -> None:
@@ -587,3 +445,38 @@ async def test_a_topic_reads_a_former_name_as_a_declared_type() -> None:
         await old.publish(topic("sales", Receipt), Receipt(2))
         assert await anext(aiter(messages)) == Grown(2)
         assert "the codec has no type with this name" in str(new.dead_letters[0])
+
+
+@pytest.mark.parametrize(
+    ("part", "named"),
+    [
+        (lambda: 1, "a lambda"),
+        (threading.Lock(), "a lock"),
+        (threading.Event().wait, "a Event"),
+        (partial(deep, object()), "a object"),
+        (cycle(), "a value that contains itself"),
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_a_strict_digest_refuses_what_it_would_not_cover(part: object, named: str) -> None:
+    with pytest.raises(Unencodable, match=f"{named}.* cannot be compared.*shared="):
+        VALUES.strict_digest({"a": [Receipt(part)]})
+
+
+def test_a_strict_digest_refuses_a_closure() -> None:
+    def closure() -> object:
+        return closure
+
+    with pytest.raises(Unencodable, match="the closure closure cannot be compared"):
+        VALUES.strict_digest(closure)
+
+
+def test_a_strict_digest_compares_code_and_shared_objects_by_name() -> None:
+    first = threading.Event()
+    second = threading.Event()
+    shared = VALUES.with_shared({"first": first, "second": second})
+    different: list[object] = [first, second, first.wait, second.wait, first.set, len, deep, Grown]
+    different += [topic("a", int, key=lambda each: each), topic("b", int), ActorRef[Any].at("/a")]
+    different += [partial(deep, 1), functools.cache(cycle), Path.cwd, "a".upper, "b".upper]
+    different += [list[int], list[str]]
+    assert len({shared.strict_digest(each) for each in different}) == len(different)

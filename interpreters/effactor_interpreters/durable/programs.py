@@ -136,6 +136,10 @@ class Programs:
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
         return DecodedCall(seed, Block(known.body, tuple(args), kwargs), trace)
 
+    def functions(self) -> list[Callable[..., Any]]:
+        """Return the generator functions of the programs."""
+        return [body.function for body, _ in self._known.values()]
+
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of the modules of the programs, and of those that these import."""
         found: dict[str, dict[str, Any]] = {}

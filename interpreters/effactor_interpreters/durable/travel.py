@@ -1,66 +1,166 @@
-"""`Travel` writes a step as text, so that any worker of Temporal can perform it."""
+"""`Travel` writes a step as text, so that any worker of Temporal can perform it.
+
+A step is a stored value, `{kind: fields}`, in which functions, methods, classes and topics are
+their names in the `Catalog`. Whoever can write to the namespace can forge one. So reading checks
+the type of each field, and accepts as a step's function only what is listed or shared.
+"""
 
 from __future__ import annotations
 
 from functools import partial
-from inspect import isclass, isroutine
-from typing import TYPE_CHECKING, Any, Final, final
+from inspect import isroutine
+from types import NoneType
+from typing import TYPE_CHECKING, Any, Final, final, get_args
 
-from typing_extensions import override
-
-from effactor._fields import fields
-from effactor._quoting import class_of
+from effactor._fields import fields, names_of
+from effactor._quoting import class_of, quoted
+from effactor.actors._envelope import SendOptions
+from effactor.actors._ref import ActorRef, StopManner
+from effactor.errors import Unencodable
+from effactor.programs._effects import Effect
 from effactor.topics._topic import Topic
+from effactor_interpreters.durable.catalog import Catalog
 from effactor_interpreters.durable.steps import STEPS
-from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_dict, expect_list
+from effactor_interpreters.storage.values.values import undecodable
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import Programs
 
-
-_KINDS: Final = {kind.__name__: kind for kind in STEPS}
+_KINDS: Final[dict[str, Any]] = {kind.__name__: kind for kind in STEPS}
+_NOT_LISTED: Final = (
+    "on Temporal it travels by its name; define it at the top of a module of the programs and "
+    "mention it in their code, or name it, or the object of a public method, in shared="
+)
+# The classes of the fields of steps and of `SendOptions` that are plain data, by name.
+_FIELD_CLASSES: Final[dict[str, tuple[type[Any], ...]]] = {
+    "args": (tuple,),
+    "correlation_id": (str, NoneType),
+    "headers": (dict,),
+    "id": (str, NoneType),
+    "key": (str, int, NoneType),
+    "kwargs": (dict,),
+    "mode": (str,),
+    "name": (str, NoneType),
+    "options": (SendOptions, NoneType),
+    "path": (str,),
+    "priority": (int, NoneType),
+    "ref": (ActorRef,),
+    "time_limit": (int, float, NoneType),
+    "time_to_live": (int, float, NoneType),
+}
 
 
 @final
-class Travel(Values):
+class Travel:
     """Encodes and decodes the operations of steps."""
 
     def __init__(self, programs: Programs) -> None:
-        named = {
-            f"{module}:{name}": each
-            for module, names in programs.modules().items()
-            for name, each in names.items()
-            if callable(each) or class_of(each) is Topic
-        }
-        # These are private to `Values`, and this is one of them.
-        super().__init__(programs.values.renames, named | programs.values._shared)  # noqa: SLF001
+        self._catalog = Catalog(programs.functions(), programs.modules(), programs.values.shared)
+        self._values = programs.values.with_extension(self)
 
-    @override
-    def _plain(self, value: Any, outer: tuple[int, ...], defect: object) -> Any:
-        plain, cls = partial(self._plain, outer=(*outer, id(value)), defect=defect), class_of(value)
-        if cls in STEPS:
-            return {"$step": plain([cls.__name__, dict(fields(value) or ())])}
-        if id(value) not in self._shared_as:
-            if cls is partial:
-                return {"$partial": plain([value.func, value.args, value.keywords])}
-            if (
-                isroutine(value)
-                and id(owner := getattr(value, "__self__", value)) in self._shared_as
-            ):
-                return {"$method": plain([owner, value.__name__])}
-            if isroutine(value) or isclass(value) or cls is Topic:
-                raise TypeError(
-                    "on Temporal it travels by its name; define or import it at the top of a "
-                    "module of the programs, or name it, or the object of a method, in shared="
-                )
-        return super()._plain(value, outer, defect)
+    def dumps(self, operation: object) -> str:
+        """Encode a step, or raise `Unencodable`."""
+        kind = type(operation).__name__
+        content = dict(fields(operation) or ())
+        try:
+            text = self._values.dumps({kind: content})
+            self._check(kind, content)
+        except Unencodable as error:
+            reason = error.reason.removeprefix(f"[{kind!r}]")
+        except Refusal as refusal:
+            reason = refusal.text()
+        else:
+            return text
+        raise self._values.unencodable(operation, reason)
 
-    @override
-    def _read(self, data: dict[str, Any]) -> Any:
-        if parts := data.get("$step"):
-            return _KINDS[parts[0]](**parts[1])
-        if parts := data.get("$partial"):
-            return partial(parts[0], *parts[1], **parts[2])
-        if (parts := data.get("$method")) and id(parts[0]) in self._shared_as:
-            return getattr(*parts)
-        return super()._read(data)
+    def loads(self, text: str) -> Any:
+        """Decode a step, or raise `Undecodable`."""
+        decoded = self._values.loads(text)
+        with self._values.naming_shared():
+            try:
+                step = expect_dict(decoded)
+                kind = expect(expect_list(list(step), 1)[0], str)
+                content = expect_dict(step[kind])
+                self._check(kind, content)
+            except Refusal as refusal:
+                raise undecodable("step", text, refusal.text()) from None
+        return _KINDS[kind](**content)
+
+    def to_parts(self, value: Any) -> list[object] | None:
+        """Return the name of what is listed, or the parts of a partial; None for a value."""
+        name = self._catalog.name_of(value)
+        if name is not None:
+            return [name]
+        cls = class_of(value)
+        if cls is partial:
+            return [value.func, value.args, value.keywords]
+        if isroutine(value) or issubclass(cls, type) or cls is Topic:
+            raise Refusal(_NOT_LISTED)
+        return None
+
+    def from_parts(self, parts: list[object]) -> object:
+        """Return what `to_parts` was given."""
+        if len(parts) == 1:
+            name = expect(parts[0], str)
+            found = self._catalog.find(name)
+            if found is None:
+                way_out = "keep it in their code until its steps have ended"
+                raise Refusal(f"the programs of this worker do not use {quoted(name)}; {way_out}")
+            return found
+        function: Any
+        function, args, keywords = expect_list(parts, 3)
+        self._check_function(function)
+        positional: tuple[object, ...] = expect(args, tuple)  # pyright: ignore[reportUnknownVariableType]
+        return partial(function, *positional, **expect_dict(keywords))
+
+    def _check(self, kind: str, content: dict[str, object]) -> None:
+        if kind not in _KINDS or content.keys() != set(names_of(_KINDS[kind]) or ()):
+            raise Refusal(f"{quoted(kind)} with the fields {quoted(list(content))} is not a step")
+        for name, value in content.items():
+            try:
+                self._check_field(name, value)
+            except Refusal as refusal:
+                raise refusal.within(f".{name}") from None
+
+    def _check_field(self, name: str, value: Any) -> None:
+        cls = class_of(value)
+        if name in {"function", "actor"}:
+            self._check_function(value)
+        elif name == "topic":
+            if cls is not Topic or not self._is_known(value):
+                raise Refusal(_NOT_LISTED)
+        elif name == "effect":
+            if not issubclass(cls, Effect):
+                raise Refusal(f"expected an Effect, got {cls.__name__}")
+        elif name != "message":
+            _check_data(name, value)
+
+    def _check_function(self, function: Any) -> None:
+        while class_of(function) is partial and not self._is_known(function):
+            function = function.func
+        # An object with a `__call__`, such as a dataclass, travels as a value.
+        is_allowed = self._is_known(function) or self._catalog.has_class(class_of(function))
+        if not is_allowed or not callable(function):
+            raise Refusal(_NOT_LISTED)
+
+    def _is_known(self, value: object) -> bool:
+        is_shared = self._values.shared_name(value) is not None
+        return is_shared or self._catalog.name_of(value) is not None
+
+
+def _check_data(name: str, value: Any) -> None:
+    cls = class_of(value)
+    if name == "cancellation":  # a protocol
+        if value is not None and not hasattr(cls, "on_cancel"):
+            raise Refusal(f"expected a CancellationToken, got {cls.__name__}")
+        return
+    if not issubclass(cls, _FIELD_CLASSES[name]):
+        raise Refusal(f"expected {_FIELD_CLASSES[name][0].__name__}, got {cls.__name__}")
+    if name in {"kwargs", "headers"}:
+        expect_dict(value)
+    elif name == "mode" and expect(value, str) not in get_args(StopManner):
+        raise Refusal(f"expected one of {get_args(StopManner)}")
+    elif cls is SendOptions:
+        for option, content in fields(value) or ():  # it was made without its constructor's checks
+            _check_data(option, content)

@@ -184,7 +184,7 @@ class System(Registry):
         """Encodes what this system stores."""
         from effactor_interpreters.storage import values
 
-        return values.Values(self.renames)
+        return values.Values(self.renames, conversions=self.codec.conversions)
 
     def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
         """Open a file once, so that its actors and its runs share their commits."""

@@ -1,0 +1,50 @@
+"""Find the global variables that a function reads. It uses bytecode, as source may be missing."""
+
+from __future__ import annotations
+
+import dis
+import sys
+from functools import lru_cache
+from itertools import takewhile
+from types import CodeType
+from typing import NamedTuple
+
+
+class GlobalRead(NamedTuple):
+    """An expression such as `charge` or `billing.Cards.charge`."""
+
+    variable: str
+    attributes: tuple[str, ...]
+    is_called: bool  # at once, as in `charge(5)`; not as in `free_call(charge, 5)`
+
+
+@lru_cache(maxsize=4096)
+def global_reads(code: CodeType) -> tuple[GlobalRead, ...]:
+    """List what code reads, also in its lambdas, comprehensions and inner functions."""
+    instructions = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
+    found: list[GlobalRead] = []
+    for index, first in enumerate(instructions):
+        if first.opname != "LOAD_GLOBAL":
+            continue
+        attributes = list(takewhile(_loads_attribute, instructions[index + 1 :]))
+        following = instructions[index + 1 + len(attributes)]
+        is_called = any(map(_loads_callee, (first, *attributes)))
+        if sys.version_info >= (3, 13) and following.opname == "PUSH_NULL":
+            is_called = True  # earlier versions push it before the callee
+        found.append(GlobalRead(first.argval, tuple(each.argval for each in attributes), is_called))
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            found += global_reads(constant)
+    return tuple(found)
+
+
+def _loads_attribute(instruction: dis.Instruction) -> bool:
+    return instruction.opname in {"LOAD_ATTR", "LOAD_METHOD"}
+
+
+def _loads_callee(instruction: dis.Instruction) -> bool:
+    if instruction.opname == "LOAD_METHOD":
+        return True
+    # The lowest bit of the argument says so.
+    has_flag = instruction.opname == "LOAD_GLOBAL" or sys.version_info >= (3, 12)
+    return has_flag and bool((instruction.arg or 0) & 1)

@@ -1,0 +1,130 @@
+"""The names under which classes are stored, such as `shop.orders:Receipt`, and the way back.
+
+A name is only looked up in the dicts of loaded modules, so a forged one imports and runs nothing.
+Public modules of effactor are the exception, because they load their names at the first use.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from importlib import import_module
+from types import ModuleType
+from typing import Any, Final, final
+from weakref import WeakKeyDictionary
+
+from effactor._arguments import check_type
+from effactor._quoting import class_of, quoted
+from effactor._type_hints import module_of
+from effactor_interpreters.storage.values.refusal import MissingClass
+
+_FORMER_NAME: Final = re.compile(r"[\w.-]+[.:][\w.]+")
+_PUBLIC_MODULE: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
+_CLASS_OF_THE_SCRIPT: Final = type("Script", (), {"__module__": "__main__"})
+
+
+@final
+class ClassNames:
+    """Names classes and finds them again, also under their former names."""
+
+    def __init__(self, renames: Mapping[str, type[Any]] | None) -> None:
+        example = 'a mapping such as {"shop.old.Order": Order}'
+        check_type("ActorSystem", "renames", renames, Mapping | None, example)
+        self.renames: dict[str, type[Any]] = {}
+        self._first_names: dict[type[Any], str] = {}
+        for former, cls in (renames or {}).items():
+            if not (issubclass(class_of(cls), type) and _FORMER_NAME.fullmatch(str(former))):
+                raise TypeError(f"ActorSystem: renames must be {example}, got {quoted(renames)}")
+            dotted = former.replace(":", ".")
+            self.renames[dotted] = cls
+            self._first_names.setdefault(cls, dotted.rpartition(".")[2])
+        self._found: dict[str, type[Any]] = {}
+        self._names: WeakKeyDictionary[type[Any], str | None] = WeakKeyDictionary()
+
+    def short_name(self, cls: type[Any]) -> str:
+        """Return the name of a class in digests: without its module, and as before any rename."""
+        cls = origin_of(cls)
+        return self._first_names.get(cls) or cls.__name__
+
+    def stored_name(self, cls: type[Any]) -> str | None:
+        """Return a name under which the class is found again; None if it has none."""
+        cls = origin_of(cls)
+        if cls in self._names:
+            name = self._names[cls]
+            # Look again, because a notebook may have defined the class anew.
+            if name is None or self._look_up(name) is cls:
+                return name
+        name = next((each for each in _possible_names(cls) if self._look_up(each) is cls), None)
+        # A class at the top of a module may get its name later, while the module is imported.
+        if name is not None or "<locals>" in cls.__qualname__:
+            self._names[cls] = name
+        return name
+
+    def find(self, name: str) -> type[Any]:
+        """Return the class of a name, or raise `MissingClass`."""
+        cls = self._found.get(name) or self._look_up(name)
+        if cls is None:
+            way_out = f"import its module, or add ActorSystem(renames={{{name!r}: NewClass}})"
+            raise MissingClass(f"no class {name} is loaded; {way_out}")
+        return cls
+
+    def _look_up(self, name: str) -> type[Any] | None:
+        cls = self.renames.get(name.replace(":", ".")) or _loaded_class(name)
+        if cls is not None:
+            self._found[name] = cls
+        return cls
+
+
+@lru_cache(maxsize=1024)
+def origin_of(cls: Any) -> Any:
+    """Return the class that is stored for one that was derived: `Page` for `Page[int]`."""
+    attributes = vars(cls)
+    generic = attributes.get("__pydantic_generic_metadata__", {})
+    return generic.get("origin") or attributes.get("__stored_as__", cls)
+
+
+def declared_name(cls: type[Any]) -> str:
+    """Return the name that a class says it has, whether it is found under that or not."""
+    return f"{module_of(cls)}:{cls.__qualname__}".removeprefix("builtins:")
+
+
+def _possible_names(cls: type[Any]) -> Iterator[str]:
+    """Yield names of a class, beginning with those that are most likely to last."""
+    home = module_of(cls)
+    if home.partition(".")[0] in {"effactor", "effactor_interpreters"}:
+        for public in ("effactor", home.partition("._")[0], "effactor.interpreters"):
+            yield f"{public}:{cls.__qualname__}"
+    yield declared_name(cls)
+    # A class that a function has made, or one in C, may be in a variable with any name.
+    others = sorted(sys.modules.keys() - {"__main__", "builtins", "sys"})
+    for module in (cls.__module__, *others, "__main__"):
+        for variable, content in list(_variables(sys.modules.get(module)).items()):
+            if content is cls:
+                importable = module_of(_CLASS_OF_THE_SCRIPT) if module == "__main__" else module
+                yield f"{importable}:{variable}"
+
+
+def _variables(scope: object) -> Mapping[str, object]:
+    if not issubclass(type(scope), type | ModuleType):
+        return {}
+    # Neither `getattr` nor `vars`: a lazy module would load.
+    variables: Mapping[str, object] = object.__getattribute__(scope, "__dict__")
+    return variables
+
+
+def _loaded_class(name: str) -> Any:
+    module, _, path = name.rpartition(":")
+    if _PUBLIC_MODULE.fullmatch(module) and path in getattr(import_module(module), "__all__", ()):
+        getattr(sys.modules[module], path)
+    homes = [module or "builtins"]
+    if module == module_of(_CLASS_OF_THE_SCRIPT):
+        homes.insert(0, "__main__")
+    for home in homes:
+        found: object = sys.modules.get(home)
+        for part in path.split("."):
+            found = _variables(found).get(part)
+        if issubclass(type(found), type):
+            return found
+    return None

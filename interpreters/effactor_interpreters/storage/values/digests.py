@@ -1,0 +1,190 @@
+"""`Digester` writes the text of which a digest is made.
+
+Equal values have the same text in all processes. It leaves out modules, the order of dicts and
+sets, and fields that have their constant default or take no part in equality. So a class may move,
+and may get a field with a default. The price: a digest does not notice that a default has changed.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections import Counter, defaultdict
+from enum import Enum
+from functools import lru_cache, partial
+from types import BuiltinMethodType, FunctionType, GenericAlias, MethodType, ModuleType
+from typing import TYPE_CHECKING, Any, final
+
+from effactor._declared import NO_DEFAULT, declared_fields
+from effactor._fields import fields
+from effactor._quoting import class_of
+from effactor.topics._topic import Topic
+from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.exceptions import stored_attributes
+from effactor_interpreters.storage.values.forms import form_of
+from effactor_interpreters.storage.values.layouts import (
+    Layout,
+    constant_defaults,
+    layout_of,
+    other_attributes,
+)
+from effactor_interpreters.storage.values.objects import member_name
+from effactor_interpreters.storage.values.omitted import Omitted
+from effactor_interpreters.storage.values.subclasses import plain_equal
+from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH
+
+if TYPE_CHECKING:
+    from effactor_interpreters.storage.values.vocabulary import Vocabulary
+
+
+@final
+class Digester:
+    """Writes one value. It calls no `__eq__` or `__repr__`, and never raises.
+
+    Attributes:
+        uncovered: The parts whose contents the text lacks, such as "a lambda".
+    """
+
+    def __init__(self, vocabulary: Vocabulary) -> None:
+        self.uncovered: list[str] = []
+        self._vocabulary = vocabulary
+        self._shared_names = vocabulary.shared.names_by_id
+        self._name = vocabulary.classes.short_name
+        self._enclosing: set[int] = set()  # the ids of the values around the current part
+
+    def text(self, value: Any) -> str:
+        """Return the text of a value."""
+        cls = type(value)  # pyright: ignore[reportUnknownVariableType]
+        if cls is int:
+            return hex(value)
+        if value is None or cls is bool:
+            return repr(value)
+        if cls is float:
+            return repr(value + 0.0)  # -0.0 equals 0.0
+        identity = id(value)
+        if identity in self._shared_names:
+            return f"<{self._shared_names[identity]}>"
+        if cls is str:
+            return ascii(value)
+        if identity in self._enclosing or len(self._enclosing) > MAX_DEPTH:
+            self.uncovered.append(f"a value that contains itself, or has over {MAX_DEPTH} levels,")
+            return "..."
+        self._enclosing.add(identity)
+        try:
+            return self._compound(value)
+        except Exception:  # of a property, a `__getattr__` or a registered function
+            return self._opaque(value)
+        finally:
+            self._enclosing.remove(identity)
+
+    def _opaque(self, value: object) -> str:
+        self.uncovered.append(f"a {type(value).__name__}")
+        return f"<{self._name(type(value))}>"
+
+    def _compound(self, value: Any) -> str:
+        cls = class_of(value)
+        if cls is list or cls is tuple:
+            return f"{cls.__name__}({','.join(map(self.text, value))})"
+        if cls in {dict, Counter, defaultdict}:
+            pairs = [f"tuple({self.text(key)},{self.text(each)})" for key, each in value.items()]
+            return f"{cls.__name__}({','.join(sorted(pairs))})"
+        if cls in {set, frozenset}:
+            return f"{cls.__name__}({','.join(sorted(map(self.text, value)))})"
+        if cls is Omitted:
+            return f"<{value.__omission__.type_name}>"
+        form = form_of(cls)
+        if form is not None:
+            return f"{form.tag}({self.text(form.simplify(value))})"
+        conversion = self._vocabulary.conversion_of(cls)
+        if conversion is not None:
+            return f"{self._name(cls)}({self.text(conversion.encode(value))})"
+        return self._instance(value)
+
+    def _instance(self, value: Any) -> str:
+        cls = class_of(value)
+        if cls is Topic:
+            return f"topic({value.name!a})"
+        if issubclass(cls, Enum):
+            return f"{self._name(cls)}.{member_name(value)}"
+        layout = layout_of(cls)
+        if layout is not None and issubclass(cls, BaseException):
+            return self._exception(value, layout)
+        if layout is not None and layout.base is not None:
+            parts = [layout.base.plain(value), self._attributes(value, layout)]
+            return f"{self._name(cls)}({self.text(parts)})"
+        found = fields(value)
+        if found is not None:
+            return self._with_fields(value, found)
+        content = models.content_of(value)
+        if content is not NO_DEFAULT:
+            return f"{self._name(cls)}({self.text(content)})"
+        plain = plain_equal(value)
+        return self._code(value) if plain is None else self.text(plain)
+
+    def _attributes(self, value: object, layout: Layout) -> dict[str, object]:
+        declared = {name: getattr(value, name, NO_DEFAULT) for name in layout.fields}
+        return declared | other_attributes(value, layout)
+
+    def _with_fields(self, value: object, found: list[tuple[str, object]]) -> str:
+        cls = class_of(value)
+        written = {f"{name}={self._field(value, name, content)}" for name, content in found}
+        written -= _default_texts(self._vocabulary, cls)
+        return f"{self._name(cls)}({','.join(sorted(written))})"
+
+    def _field(self, owner: object, name: str, content: object) -> str:
+        count = len(self.uncovered)
+        text = self.text(content)
+        if len(self.uncovered) > count and hasattr(type(owner), "__pydantic_serializer__"):
+            serialized = models.serialized_field(owner, name)
+            if serialized is not None:
+                del self.uncovered[count:]
+                return serialized
+        return text
+
+    def _exception(self, error: Any, layout: Layout) -> str:
+        count = len(self.uncovered)
+        found: list[tuple[str, object]] = fields(error) or []
+        if issubclass(layout.cls, BaseExceptionGroup):
+            found = [("args", (error.message, list(error.exceptions)))]
+        elif models.is_validation_error(layout.cls):
+            found = [("errors", error.errors(include_url=False))]
+        arguments = set(map(id, error.args))
+        for name, content in stored_attributes(error, layout).items():
+            if id(content) not in arguments:
+                found.append((name, content))
+        text = self._with_fields(error, found)
+        # What cannot be stored of an exception is omitted, so a replay could not compare it anyway.
+        del self.uncovered[count:]
+        return text
+
+    def _code(self, value: Any) -> str:
+        """Write what is compared by its name: a class, a function or a method."""
+        cls = class_of(value)
+        if issubclass(cls, type):
+            return self._name(value)
+        if cls is GenericAlias:
+            return f"{self.text(value.__origin__)}[{self.text(value.__args__)}]"
+        if cls is partial:
+            return f"partial({self.text([value.func, value.args, value.keywords])})"
+        if cls is MethodType or cls is BuiltinMethodType:
+            owner = value.__self__
+            is_function = owner is None or issubclass(class_of(owner), ModuleType)
+            prefix = "" if is_function else f"{self.text(owner)}."
+            return f"{prefix}{value.__name__}()"
+        # A decorator such as `functools.cache` returns an object that knows its function.
+        is_wrapper = callable(value) and "__wrapped__" in getattr(value, "__dict__", ())
+        if not (is_wrapper or inspect.isroutine(value)):
+            return self._opaque(value)
+        if value.__name__ == "<lambda>":
+            self.uncovered.append("a lambda")
+        elif cls is FunctionType and value.__closure__ and "<locals>" in value.__qualname__:
+            self.uncovered.append(f"the closure {value.__name__}")
+        return f"{value.__name__}()"
+
+
+@lru_cache(maxsize=1024)
+def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
+    """Write the fields at their defaults. As text they are compared without `__eq__`."""
+    if declared_fields(cls) is None:
+        return frozenset()
+    defaults = constant_defaults(cls).items()
+    return frozenset(f"{name}={Digester(vocabulary).text(each)}" for name, each in defaults)

@@ -1,0 +1,292 @@
+"""The state of an exception. A part that cannot be stored is replaced by `Omitted`.
+
+Besides the keys of `objects`, it has these:
+
+- `"!args"`: the arguments. A group has `"!message"` and `"!exceptions"`.
+- `"=name"`: an attribute that is the argument with this index. Without it, each `HandlerFailed`
+  around an error would triple its size.
+- `"!cause"`: the cause, or the index of the argument that is the cause. `"!notes"`: the notes.
+- `"!text"`: the text, if `__str__` needs a part that was omitted.
+- `"!unnamed"`: the bases and the text, if no module has the class: see `exception_classes`.
+- `"!validation"`: the settings, the errors and a summary of pydantic's `ValidationError`.
+"""
+
+from __future__ import annotations
+
+import re
+import traceback
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._declared import NO_DEFAULT
+from effactor._quoting import class_of, error_text, quoted, text_of, without_addresses
+from effactor_interpreters.storage.values import exception_classes, models
+from effactor_interpreters.storage.values.class_names import declared_name, origin_of
+from effactor_interpreters.storage.values.display import text_of_data
+from effactor_interpreters.storage.values.layouts import (
+    Layout,
+    can_be_attribute,
+    layout_of,
+    other_attributes,
+    set_attributes,
+)
+from effactor_interpreters.storage.values.objects import (
+    checked_attribute,
+    fill_in_defaults,
+    read_attributes,
+)
+from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
+from effactor_interpreters.storage.values.refusal import (
+    MissingClass,
+    Refusal,
+    expect,
+    expect_list,
+)
+
+if TYPE_CHECKING:
+    from effactor_interpreters.storage.values.reading import ValueReader
+    from effactor_interpreters.storage.values.writing import ValueWriter
+
+_OWN_FRAME: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurrent)(\.|$)")
+_NOTED_FRAMES: Final = 5
+_LONGEST_TEXT: Final = 10_000  # characters of a text that is stored in place of a part
+
+
+def stored_attributes(error: BaseException, layout: Layout) -> dict[str, object]:
+    """Return the attributes of an exception that are no fields, as far as reading accepts them."""
+    found = other_attributes(error, layout)
+    if isinstance(error, BaseExceptionGroup):
+        del found["message"], found["exceptions"]
+    return {name: each for name, each in found.items() if can_be_attribute(name, layout)}
+
+
+@final
+class ExceptionWriter:
+    """Writes one exception."""
+
+    def __init__(self, error: BaseException, layout: Layout, writer: ValueWriter) -> None:
+        self._error = error
+        self._layout = layout
+        self._writer = writer
+        self._state: dict[str, object] = {}
+        self._argument_indices = {id(each): index for index, each in enumerate(error.args)}
+
+    def write(self) -> dict[str, object]:
+        """Return the exception as JSON data."""
+        cls = origin_of(type(self._error))
+        classes = self._writer.vocabulary.classes
+        name = classes.stored_name(cls)
+        omitted_before = self._writer.omitted_count
+        self._write_arguments()
+        self._write_attributes(is_named=name is not None)
+        self._write_cause_and_notes()
+        if name is None:
+            name = declared_name(cls)
+            bases = exception_classes.named_bases(cls, classes)
+            self._state["!unnamed"] = self._writer.write([bases, _text(self._error)])
+        data: dict[str, object] = {f"${name}": self._state}
+        has_omissions = self._writer.omitted_count > omitted_before
+        if models.is_validation_error(cls):
+            self._write_validation()
+        elif has_omissions or isinstance(self._error, exception_classes.StoredText):
+            again: Any = self._writer.reader.read(data)
+            if _text(again) != _text(self._error):
+                self._state["!text"] = self._writer.write(_text(self._error))
+        return data
+
+    def _write_arguments(self) -> None:
+        error: Any = self._error
+        if issubclass(class_of(error), BaseExceptionGroup):
+            self._state["!message"] = self._part(error.message, "message")
+            self._state["!exceptions"] = [self._exception(each) for each in error.exceptions]
+            self._argument_indices.clear()
+            return
+        # The constructor of a dataclass also puts its fields into `args`.
+        hidden_fields = [field.name for field in self._layout.fields.values() if field.is_hidden]
+        hidden = {id(getattr(error, name, NO_DEFAULT)) for name in hidden_fields}
+        self._state["!args"] = [
+            self._part(each, f"args[{index}]", is_hidden=id(each) in hidden)
+            for index, each in enumerate(error.args)
+        ]
+
+    def _write_attributes(self, *, is_named: bool) -> None:
+        for name, field in self._layout.fields.items():
+            content = getattr(self._error, name, NO_DEFAULT)
+            data = self._part(content, name, is_hidden=field.is_hidden)
+            if not is_named:  # a substitute for the class declares no fields
+                self._state[f".{name}"] = data
+            elif self._writer.is_default(self._layout, name, data):
+                self._state[f"?{name}"] = data
+            else:
+                self._state[name] = data
+        for name, content in stored_attributes(self._error, self._layout).items():
+            if id(content) in self._argument_indices:
+                self._state[f"={name}"] = self._argument_indices[id(content)]
+            else:
+                self._state[f".{name}"] = self._part(content, name)
+
+    def _write_cause_and_notes(self) -> None:
+        cause = self._error.__cause__
+        if cause is not None:
+            index = self._argument_indices.get(id(cause))
+            self._state["!cause"] = self._exception(cause) if index is None else index
+        notes = [str(note) for note in vars(self._error).get("__notes__", ())]
+        if self._error is self._writer.defect:
+            notes += _where_raised(self._error)
+        if notes:
+            shared = self._writer.vocabulary.shared
+            texts = [shared.replaced_in(note)[:_LONGEST_TEXT] for note in notes]
+            self._state["!notes"] = self._writer.write(texts)
+
+    def _write_validation(self) -> None:
+        error: Any = self._error
+        title, _lines, input_type, hide_input = error.__reduce__()[1]
+        lines = error.errors()
+        summary = "; ".join(f"{'.'.join(map(str, line['loc']))}: {line['msg']}" for line in lines)
+        self._state["!validation"] = [
+            self._writer.write([title, input_type, hide_input]),
+            [self._validation_line(line) for line in lines],
+            self._writer.write(f"{title}: {summary}"[:_LONGEST_TEXT]),
+        ]
+
+    def _validation_line(self, line: dict[str, Any]) -> object:
+        def kept(part: object, place: str) -> object:
+            data = self._writer.try_to_write(part, self._writer.reader.for_user_code)
+            return self._omitted(part, place, is_hidden=False) if data is NO_DEFAULT else data
+
+        data = {key: kept(each, f"errors()[{key!r}]") for key, each in line.items() if key != "ctx"}
+        if "ctx" in line:
+            data["ctx"] = {key: kept(each, "errors()['ctx']") for key, each in line["ctx"].items()}
+        return data
+
+    def _part(self, part: object, place: str, *, is_hidden: bool = False) -> object:
+        """Write a part, or what stands for it."""
+        shared = self._writer.vocabulary.shared
+        if type(part) is str and id(part) not in shared.names_by_id:
+            part = shared.replaced_in(part)  # as in `raise Down(f"{self!r} is down")`
+        data = self._writer.try_to_write(part, self._writer.reader)
+        if data is NO_DEFAULT:
+            if issubclass(class_of(part), BaseException) and not is_hidden:
+                return self._omitted_error(part)
+            data = self._omitted(part, place, is_hidden=is_hidden)
+        return {"$hidden": data} if is_hidden else data
+
+    def _exception(self, error: BaseException) -> object:
+        data = self._writer.try_to_write(error, self._writer.reader)
+        return self._omitted_error(error) if data is NO_DEFAULT else data
+
+    def _omitted_error(self, error: object) -> object:
+        return self._writer.write(OmittedError(error_text(error)))
+
+    def _omitted(self, part: object, place: str, *, is_hidden: bool) -> object:
+        arguments = self._error.args
+        is_the_text = (
+            len(arguments) == 1
+            and part is arguments[0]
+            and type(self._error).__str__ is BaseException.__str__
+        )
+        omission = Omission(
+            place=f"{type(self._error).__name__}.{place}",
+            type_name=type(part).__name__,
+            description="<hidden>" if is_hidden else quoted(part),
+            text=_text(self._error) if is_the_text else None,
+            class_name=self._writer.vocabulary.classes.stored_name(type(part)),
+        )
+        return self._writer.write(Omitted(omission))
+
+
+def _text(error: BaseException) -> str:
+    return without_addresses(text_of(error)[:_LONGEST_TEXT])
+
+
+def _where_raised(error: BaseException) -> list[str]:
+    """Return a note with the last frames outside effactor, or none."""
+    lines = [
+        f'  File "{frame.f_code.co_filename}", line {number}, in {frame.f_code.co_name}'
+        for frame, number in traceback.walk_tb(error.__traceback__)
+        if not _OWN_FRAME.match(frame.f_globals.get("__name__", ""))
+    ]
+    if not lines:
+        return []
+    return ["\n".join(["Raised at (most recent call last):", *lines[-_NOTED_FRAMES:]])]
+
+
+def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueReader) -> object:
+    """Make an exception whose class no module has."""
+    base_names, text = expect_list(reader.for_user_code.read(state["!unnamed"]), 2)
+    find = reader.vocabulary.classes.find
+    bases = tuple(find(expect(each, str)) for each in expect_list(base_names))
+    if not bases or not all(issubclass(base, BaseException) for base in bases):
+        raise Refusal("expected exceptions as the bases of an exception")
+    cls = exception_classes.unnamed_class(name, bases)
+    error = read_exception(cls, state, reader)
+    if issubclass(cls, exception_classes.StoredText):
+        set_attributes(error, {exception_classes.TEXT_ATTRIBUTE: expect(text, str)}, {})
+    return error
+
+
+def read_exception(cls: Any, state: dict[str, object], reader: ValueReader) -> BaseException:
+    """Make an exception."""
+    if "!text" in state:
+        cls = exception_classes.with_stored_text(cls)
+    elif not models.is_validation_error(cls):
+        read_only = exception_classes.read_only_slots(cls)
+        if any(key[1:] in read_only for key in state):
+            cls = exception_classes.with_stored_attributes(cls)
+    layout = layout_of(cls)
+    if layout is None:
+        raise Refusal(f"a {cls.__name__} cannot be stored, because it has a __del__")
+    error = _with_arguments(cls, state, reader)
+    arguments: tuple[object, ...] = vars(BaseException)["args"].__get__(error)
+    attributes = read_attributes(layout, state, reader)
+    for key, index in state.items():
+        if key.startswith("="):
+            attributes[checked_attribute(key[1:], layout)] = arguments[expect(index, int)]
+    fill_in_defaults(layout, attributes)
+    if "!notes" in state:
+        notes = reader.for_user_code.read_list(expect_list(state["!notes"]))
+        attributes["__notes__"] = [expect(note, str) for note in notes]
+    if "!text" in state:
+        text = reader.for_user_code.read(state["!text"])
+        attributes[exception_classes.TEXT_ATTRIBUTE] = expect(text, str)
+    set_attributes(error, attributes, layout.slots)
+    if "!cause" in state:
+        cause = _read_cause(state["!cause"], arguments, reader)
+        vars(BaseException)["__cause__"].__set__(error, _checked_exception(cause))
+    return error
+
+
+def _with_arguments(cls: Any, state: dict[str, object], reader: ValueReader) -> BaseException:
+    if models.is_validation_error(cls):
+        settings, lines, _summary = expect_list(state["!validation"], 3)
+        read_list = reader.for_user_code.read_list
+        return models.validation_error_of(
+            cls, read_list(expect_list(settings)), read_list(expect_list(lines))
+        )
+    arguments: list[object]
+    if issubclass(cls, BaseExceptionGroup):
+        members = reader.read_list(expect_list(state["!exceptions"]))
+        message = expect(reader.read(state["!message"]), str)
+        arguments = [message, [_checked_exception(each) for each in members]]
+        error = exception_classes.allocated(cls, *arguments)
+    else:
+        arguments = reader.read_list(expect_list(state["!args"]))
+        error = exception_classes.allocated(cls)
+    BaseException.__init__(error, *arguments)
+    return error
+
+
+def _read_cause(data: object, arguments: tuple[object, ...], reader: ValueReader) -> object:
+    if type(data) is int:
+        return arguments[data]
+    try:
+        return reader.read(data)
+    except MissingClass:
+        # A library may import another one late, as httpx does httpcore. Then this process has not
+        # loaded the class of the cause, and a run must not be stuck for that.
+        return OmittedError(text_of_data(data))
+
+
+def _checked_exception(part: object) -> object:
+    if not issubclass(class_of(part), BaseException):
+        raise Refusal(f"expected an exception, got {type(part).__name__}")
+    return part

@@ -1,0 +1,243 @@
+"""How the builtin types that JSON lacks are stored: one `Form` for each.
+
+Numbers, strings and dicts are here for the values that JSON cannot hold.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import ipaddress
+import re
+import sys
+from base64 import b64decode, b64encode
+from collections import Counter, OrderedDict, defaultdict, deque
+from datetime import date, datetime, time, timedelta, timezone, tzinfo
+from decimal import Decimal
+from fractions import Fraction
+from functools import partial
+from pathlib import Path, PurePosixPath, PureWindowsPath
+from types import NoneType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+from returns.maybe import Nothing, Some
+from returns.result import Failure, Success
+
+from effactor._quoting import class_of, quoted
+from effactor.actors._ref import ActorRef
+from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
+from effactor_interpreters.storage.values.refusal import MissingClass, Refusal, expect, expect_list
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from effactor_interpreters.storage.values.reading import ValueReader
+
+    Read = Callable[[object, ValueReader], object]
+
+
+class Form(NamedTuple):
+    """The encoding of one type."""
+
+    tag: str
+    simplify: Callable[[Any], object]  # returns the simpler value that is stored in its place
+    read: Read  # takes the JSON of that value, which may be forged
+
+
+def _from_text(make: Callable[[str], object]) -> Read:
+    return lambda data, reader: make(expect(reader.for_user_code.read(data), str))
+
+
+def _from_numbers(make: Callable[..., object], cls: type[object], count: int) -> Read:
+    def read(data: object, reader: ValueReader) -> object:
+        parts = expect_list(data, count)
+        return make(*(expect(reader.for_user_code.read(part), cls) for part in parts))
+
+    return read
+
+
+def _from_items(make: Callable[[list[object]], object]) -> Read:
+    return lambda data, reader: make(reader.read_list(expect_list(data)))
+
+
+def _from_keys(make: Callable[[list[object]], object]) -> Read:
+    return lambda data, reader: make(reader.for_keys.read_list(expect_list(data)))
+
+
+def _around(make: Callable[[Any], object]) -> Read:
+    return lambda data, reader: make(reader.read(data))
+
+
+def _constant(tag: str, get: Callable[[], object]) -> Form:
+    return Form(tag, lambda _: None, lambda _data, _reader: get())
+
+
+def _pairs(mapping: Mapping[object, object]) -> list[object]:
+    return [[key, each] for key, each in mapping.items()]
+
+
+def _read_dict(data: object, reader: ValueReader) -> dict[object, object]:
+    pairs = (expect_list(pair, 2) for pair in expect_list(data))
+    return {reader.for_keys.read(key): reader.read(each) for key, each in pairs}
+
+
+def _from_pairs(make: Callable[[Any], object]) -> Read:
+    return lambda data, reader: make(_read_dict(data, reader))
+
+
+_FACTORIES: Final[dict[str, Any]] = {
+    "None": None,
+    **{cls.__name__: cls for cls in (int, float, str, list, set, dict, Counter, deque, Decimal)},
+}
+
+
+def _simplify_defaultdict(value: defaultdict[object, object]) -> object:
+    for name, factory in _FACTORIES.items():
+        if value.default_factory is factory:
+            return [name, _pairs(value)]
+    raise Refusal("its factory is not a builtin type such as list; convert it to a dict")
+
+
+def _read_defaultdict(data: object, reader: ValueReader) -> object:
+    name, items = expect_list(data, 2)
+    return defaultdict(_FACTORIES[expect(name, str)], _read_dict(items, reader))
+
+
+def _read_deque(data: object, reader: ValueReader) -> object:
+    items, maxlen = expect_list(data, 2)
+    limit = None if maxlen is None else expect(maxlen, int)
+    return deque(reader.read_list(expect_list(items)), limit)
+
+
+def _base64(value: bytes) -> str:
+    return b64encode(value).decode()
+
+
+def _bytes(text: str) -> bytes:
+    return b64decode(text, validate=True)
+
+
+def _simplify_string(value: str) -> str:
+    return _base64(value.encode(errors="surrogatepass"))
+
+
+def _string(text: str) -> str:
+    return _bytes(text).decode(errors="surrogatepass")
+
+
+def _simplify_clock(value: datetime | time) -> object:
+    """Return ISO text if that is exact; else that of the local time, the zone and the fold."""
+    zone = value.tzinfo
+    if zone is not None and type(zone).__name__ == "TzInfo":  # the offsets that pydantic parses
+        zone = timezone(zone.utcoffset(None) or timedelta())
+    text = value.isoformat()
+    if not value.fold and repr(value.fromisoformat(text).tzinfo) == repr(zone):
+        return text
+    return [value.replace(tzinfo=None).isoformat(), zone, value.fold]
+
+
+def _read_clock(cls: type[datetime | time], data: object, reader: ValueReader) -> object:
+    if isinstance(data, str):
+        return cls.fromisoformat(data)
+    text, stored_zone, fold = expect_list(data, 3)
+    # A shared zone is fine where nothing hashes the time.
+    zone: Any = reader.inside_object.read(stored_zone)
+    if not issubclass(class_of(zone), tzinfo | NoneType):
+        raise Refusal(f"expected a time zone, got {type(zone).__name__}")
+    return cls.fromisoformat(expect(text, str)).replace(tzinfo=zone, fold=expect(fold, int))
+
+
+def _read_timezone(data: object, reader: ValueReader) -> object:
+    offset, *name = reader.for_user_code.read_list(expect_list(data))
+    return timezone(expect(offset, timedelta), *(expect(each, str) for each in name))
+
+
+def _zone(key: str) -> ZoneInfo:
+    # `ZoneInfo` imports `tzdata.zoneinfo.<folder>`; without dots, that is only data.
+    if not re.fullmatch(r"[A-Za-z][\w+/-]*", key):
+        raise Refusal("expected the name of a time zone", quoted(key))
+    return ZoneInfo(key)
+
+
+def _died(defect: Any) -> Died:
+    if not issubclass(class_of(defect), BaseException):
+        raise Refusal(f"expected an exception, got {type(defect).__name__}")
+    return Died(defect)
+
+
+def _read_omitted(data: object, reader: ValueReader) -> object:
+    parts = reader.for_user_code.read_list(expect_list(data, len(Omission._fields)))
+    place, type_name, description = (expect(each, str) for each in parts[:3])
+    text, class_name = (None if each is None else expect(each, str) for each in parts[3:])
+    omission = Omission(place, type_name, description, text, class_name)
+    try:
+        return Omitted(omission, reader.vocabulary.classes.find(class_name) if class_name else None)
+    except MissingClass:  # then no code can ask whether the part has this class
+        return Omitted(omission)
+
+
+_WRITTEN_AS_TEXT: Final = (
+    *(UUID, PurePosixPath, PureWindowsPath),
+    *(ipaddress.IPv4Address, ipaddress.IPv4Network, ipaddress.IPv4Interface),
+    *(ipaddress.IPv6Address, ipaddress.IPv6Network, ipaddress.IPv6Interface),
+)
+
+FORMS: Final[dict[type[Any], Form]] = {
+    int: Form("int", hex, _from_text(partial(int, base=16))),
+    float: Form("float", repr, _from_text(float)),
+    complex: Form("complex", lambda v: [v.real, v.imag], _from_numbers(complex, float, 2)),
+    str: Form("str", _simplify_string, _from_text(_string)),
+    bytes: Form("bytes", _base64, _from_text(_bytes)),
+    bytearray: Form("bytearray", _base64, _from_text(lambda text: bytearray(_bytes(text)))),
+    tuple: Form("tuple", list, _from_items(tuple)),
+    set: Form("set", list, _from_keys(set)),
+    frozenset: Form("frozenset", list, _from_keys(frozenset)),
+    dict: Form("dict", _pairs, _read_dict),
+    OrderedDict: Form("OrderedDict", _pairs, _from_pairs(OrderedDict)),
+    Counter: Form("Counter", _pairs, _from_pairs(Counter)),
+    defaultdict: Form("defaultdict", _simplify_defaultdict, _read_defaultdict),
+    deque: Form("deque", lambda v: [list(v), v.maxlen], _read_deque),
+    range: Form("range", lambda v: [v.start, v.stop, v.step], _from_numbers(range, int, 3)),
+    datetime: Form("datetime", _simplify_clock, partial(_read_clock, datetime)),
+    time: Form("time", _simplify_clock, partial(_read_clock, time)),
+    date: Form("date", date.isoformat, _from_text(date.fromisoformat)),
+    timedelta: Form(
+        "timedelta", lambda v: [v.days, v.seconds, v.microseconds], _from_numbers(timedelta, int, 3)
+    ),
+    timezone: Form("timezone", lambda v: list(v.__getinitargs__()), _read_timezone),
+    ZoneInfo: Form("ZoneInfo", lambda v: v.key, _from_text(_zone)),
+    # The context of the thread chooses between "e" and "E".
+    Decimal: Form("Decimal", lambda v: str(v).replace("e", "E"), _from_text(Decimal)),
+    Fraction: Form(
+        "Fraction", lambda v: [v.numerator, v.denominator], _from_numbers(Fraction, int, 2)
+    ),
+    type(Path()): Form("Path", str, _from_text(Path)),
+    **{cls: Form(cls.__name__, str, _from_text(cls)) for cls in _WRITTEN_AS_TEXT},
+    ActorRef: Form("ActorRef", lambda v: v.path, _from_text(ActorRef[Any].at)),
+    Succeeded: Form("ok", lambda v: v.value, _around(Succeeded)),
+    FailedWith: Form("failed", lambda v: v.error, _around(FailedWith)),
+    Died: Form("died", lambda v: v.defect, _around(_died)),
+    Interrupted: _constant("interrupted", Interrupted),
+    Success: Form("Success", Success[Any].unwrap, _around(Success)),
+    Failure: Form("Failure", Failure[Any].failure, _around(Failure)),
+    Some: Form("Some", Some[Any].unwrap, _around(Some)),
+    type(Nothing): _constant("Nothing", lambda: Nothing),
+    Omitted: Form("omitted", lambda v: list(v.__omission__), _read_omitted),
+    OmittedError: Form("OmittedError", str, _from_text(OmittedError)),
+    type(dataclasses.MISSING): _constant("unset", lambda: dataclasses.MISSING),  # a field's value
+}
+
+# It has no entry above, because msgspec is optional.
+_MSGSPEC_UNSET: Final = _constant("UNSET", lambda: sys.modules["msgspec"].UNSET)
+
+FORMS_BY_KEY: Final = {f"${form.tag}": form for form in (*FORMS.values(), _MSGSPEC_UNSET)}
+
+
+def form_of(cls: type[Any]) -> Form | None:
+    """Return the form of exactly this class, or None."""
+    form = FORMS.get(cls)
+    if form is None and cls.__name__ == "UnsetType" and cls.__module__ == "msgspec":
+        return _MSGSPEC_UNSET
+    return form

@@ -1,0 +1,230 @@
+"""What the instances of a class consist of, and how one is made without its constructor.
+
+A constructor would validate, convert and count again, and would be given forged arguments.
+"""
+
+from __future__ import annotations
+
+import builtins
+from copy import deepcopy
+from enum import EnumType
+from functools import cached_property, lru_cache
+from types import FunctionType, MemberDescriptorType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._quoting import class_of, names_in_repr
+from effactor_interpreters.storage.values.forms import FORMS
+from effactor_interpreters.storage.values.refusal import Refusal
+from effactor_interpreters.storage.values.subclasses import BuiltinBase, builtin_base, native_base
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_ATTRS_HASH: Final = "_attrs_cached_hash"  # of `cache_hash=True`; it differs between processes
+_NOT_STATE: Final = frozenset(
+    {
+        *(_ATTRS_HASH, "__msgspec_cached_hash__", "__orig_class__", "__suppress_context__"),
+        # `models` stores these.
+        *("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_private__"),
+    }
+)
+# It is any object of the user's, which nobody has asked to store.
+_OBJECT_OF_ATTRIBUTE_ERROR: Final = vars(AttributeError)["obj"]
+
+
+class Layout(NamedTuple):
+    """What is known about a class whose instances can be stored."""
+
+    cls: Any
+    fields: dict[str, DeclaredField]
+    slots: dict[str, MemberDescriptorType]  # attributes outside `__dict__`, also such as `errno`
+    base: BuiltinBase | None  # if it is a subclass of `str` or the like, and no named tuple
+    is_model: bool  # of pydantic
+    has_own_repr: bool  # which may hide any field
+
+    def hides(self, name: str) -> bool:
+        """Return whether no text may show a field."""
+        return self.has_own_repr or self.fields[name].is_hidden
+
+
+@lru_cache(maxsize=1024)
+def layout_of(cls: Any) -> Layout | None:
+    """Return the layout of a class; None if its instances cannot be stored by their attributes."""
+    declared = declared_fields(cls)
+    base = builtin_base(cls)
+    is_exception = issubclass(cls, BaseException)
+    if base is not None and base.cls is cls:
+        return None
+    if base is None and not is_exception:
+        is_made_of_attributes = native_base(cls) is object or _is_struct(cls)
+        if declared is None or not is_made_of_attributes:
+            return None
+    if _is_named_tuple(cls):
+        base = None
+    members = {name: each for owner in cls.__mro__[::-1] for name, each in vars(owner).items()}
+    if "__del__" in members:  # it would be run with forged attributes
+        return None
+    covered_by_base = () if base is None else base.cls.__mro__
+    slots = {
+        name: each
+        for name, each in members.items()
+        if type(each) is MemberDescriptorType and each.__objclass__ not in covered_by_base
+    }
+    has_builtin_repr = base is not None and cls.__repr__ is base.cls.__repr__
+    return Layout(
+        cls=cls,
+        fields={field.name: field for field in declared or ()},
+        slots=slots,
+        base=base,
+        is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
+        has_own_repr=not (is_exception or has_builtin_repr) and names_in_repr(cls) is None,
+    )
+
+
+def _is_struct(cls: Any) -> bool:
+    return bool(native_base(cls).__module__ == "msgspec._core")
+
+
+def _is_named_tuple(cls: Any) -> bool:
+    return issubclass(cls, tuple) and hasattr(cls, "_fields")  # pyright: ignore[reportUnknownArgumentType]
+
+
+def other_attributes(value: object, layout: Layout) -> dict[str, object]:
+    """Return the attributes that are no fields, such as `__post_init__` sets; without caches."""
+    found: dict[str, object] = {}
+    if layout.cls.__dictoffset__:
+        for name, each in vars(value).items():
+            is_known = name in layout.fields or name in _NOT_STATE
+            if not is_known and type(getattr(layout.cls, name, None)) is not cached_property:
+                found[name] = each
+    for name, slot in layout.slots.items():
+        if name in layout.fields or name in _NOT_STATE or slot is _OBJECT_OF_ATTRIBUTE_ERROR:
+            continue
+        each = getattr(value, name, NO_DEFAULT)
+        # An OSError whose `filename` was set to None has another text than one that never had it.
+        is_unset = each is None and native_base(slot.__objclass__) is slot.__objclass__
+        if each is not NO_DEFAULT and not is_unset:
+            found[name] = each
+    return found
+
+
+def can_be_attribute(name: str, layout: Layout) -> bool:
+    """Return False for a name under which a stored attribute could change what code is run."""
+    if name in _NOT_STATE or (name.startswith("__") and name.endswith("__")):
+        return False
+    for owner in layout.cls.__mro__:
+        if name in vars(owner):
+            member = vars(owner)[name]
+            if hasattr(type(member), "__set__"):  # a slot, or a property, which wins anyway
+                return True
+            return not (callable(member) or hasattr(type(member), "__get__"))
+    return True
+
+
+def default_of(field: DeclaredField, layout: Layout) -> object:
+    """Return the value of a field that was added after a value was stored."""
+    if field.factory is not None and not field.factory_takes_argument:
+        return field.factory()
+    if field.default is NO_DEFAULT:
+        name = layout.cls.__name__
+        raise Refusal(f"give the new field {field.name!r} of {name} a default that needs no others")
+    is_mutable = class_of(field.default).__hash__ is None
+    return deepcopy(field.default) if is_mutable else field.default
+
+
+def constant_defaults(cls: Any) -> dict[str, object]:
+    """Return the defaults of a class's fields that are the same for each instance."""
+    found: dict[str, object] = {}
+    for field in declared_fields(cls) or ():
+        if field.default is not NO_DEFAULT:
+            found[field.name] = field.default
+        elif field.factory is not None:
+            try:
+                if _is_constant(field.factory):
+                    found[field.name] = field.factory()
+            except Exception:  # noqa: S112 - it needs an argument, or refers to itself
+                continue
+    return found
+
+
+def _is_constant(factory: Any) -> bool:
+    """Return whether a factory is such as `list` or `lambda: [1]`, and not such as `date.today`."""
+    if type(factory) is FunctionType:
+        variables = vars(builtins) | factory.__globals__
+        unexplained = set(factory.__code__.co_names)
+        for name in factory.__code__.co_names:
+            used = variables.get(name)
+            if isinstance(used, EnumType):
+                unexplained -= {name, *used.__members__}
+            elif _is_constant(used):
+                unexplained.discard(name)
+        return not unexplained and not factory.__closure__
+    cls = getattr(factory, "__origin__", factory)  # of `list[str]`
+    if not isinstance(cls, type):
+        return False
+    declared = declared_fields(cls)
+    if declared is None:
+        return cls is list or cls in FORMS
+    return all(field.factory is None or _is_constant(field.factory) for field in declared)
+
+
+def instance_of(layout: Layout, attributes: dict[str, object], plain: object = None) -> object:
+    """Make an object that is no exception. *plain* is its builtin value, if it has a `base`."""
+    cls = layout.cls
+    if layout.base is not None:
+        made = layout.base.derive(cls, plain)
+    elif issubclass(cls, tuple):
+        made = tuple.__new__(layout.cls, [attributes.pop(name) for name in layout.fields])
+    elif hasattr(cls, "__struct_fields__"):
+        made = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
+    else:
+        made = object.__new__(cls)
+    if _caches_hash(layout.cls):
+        attributes[_ATTRS_HASH] = None
+    set_attributes(made, attributes, layout.slots)
+    return made
+
+
+def set_attributes(
+    made: object, attributes: Mapping[str, object], slots: Mapping[str, MemberDescriptorType]
+) -> None:
+    """Set attributes, past any `__setattr__` and property."""
+    for name, each in attributes.items():
+        if each is NO_DEFAULT:
+            continue
+        if name in slots:
+            slots[name].__set__(made, each)
+        else:
+            object.__getattribute__(made, "__dict__")[name] = each
+
+
+@lru_cache(maxsize=1024)
+def _caches_hash(cls: Any) -> bool:
+    return _ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ())
+
+
+class Unannounced:
+    """As the first base of a class, it keeps the `__init_subclass__` of the others from running."""
+
+    __slots__ = ()
+
+    def __init_subclass__(cls) -> None:
+        """Do not register the class, and do not demand arguments."""
+
+
+def _struct(cls: Any, fields: dict[str, object]) -> object:
+    """Make a struct of msgspec, which only its constructor can allocate."""
+    if not hasattr(cls, "__post_init__"):
+        return cls(**fields)
+    made = _without_post_init(cls)(**fields)
+    vars(object)["__class__"].__set__(made, cls)
+    return made
+
+
+@lru_cache(maxsize=1024)
+def _without_post_init(cls: Any) -> Any:
+    def do_nothing(_self: object) -> None:
+        pass
+
+    return class_of(cls)(cls.__name__, (Unannounced, cls), {"__post_init__": do_nothing})

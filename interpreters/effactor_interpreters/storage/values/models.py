@@ -1,0 +1,185 @@
+"""What pydantic adds to stored objects: URLs, secrets, a model's own state, and its serializers.
+
+A model is stored field by field, as a dataclass is. Only a field whose type has no other encoding
+is left to pydantic's serializer and validators, and only if it comes back equal.
+
+Rejected: `model_dump` and `model_validate` of the whole model. They mask secrets, drop private and
+excluded fields, turn a subclass in a field into its base and a tuple in `Any` into a list, and run
+validators again, which need not be idempotent.
+
+pydantic is optional, so it is taken from `sys.modules`: whoever has a model has loaded it.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor._declared import NO_DEFAULT
+from effactor._quoting import class_of
+from effactor_interpreters.storage.values.class_names import origin_of
+from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_dict, expect_list
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from effactor_interpreters.storage.values.layouts import Layout
+
+_URL_BASES: Final = frozenset({"_BaseUrl", "_BaseMultiHostUrl", "Url", "MultiHostUrl"})
+_SECRET_BASES: Final = {"SecretStr": str, "SecretBytes": bytes, "Secret": object}
+
+
+@lru_cache(maxsize=1024)
+def _bases_in_pydantic(cls: type[Any]) -> dict[str, Any]:
+    packages = {"pydantic", "pydantic_core"}
+    return {
+        base.__name__: base for base in cls.__mro__ if base.__module__.partition(".")[0] in packages
+    }
+
+
+def is_wrapper(cls: type[Any]) -> bool:
+    """Return whether a class is one of pydantic's URLs or secrets, which hold one value."""
+    return not _bases_in_pydantic(cls).keys().isdisjoint({*_URL_BASES, *_SECRET_BASES})
+
+
+def content_of(value: Any) -> object:
+    """Return the text of a URL, or the real value of a secret; `NO_DEFAULT` for other values."""
+    cls = class_of(value)
+    if not is_wrapper(cls):
+        return NO_DEFAULT
+    is_secret = _URL_BASES.isdisjoint(_bases_in_pydantic(cls))
+    return value.get_secret_value() if is_secret else str(value)
+
+
+def wrapper_of(cls: type[Any], content: object) -> object:
+    """Make a URL or a secret from what `content_of` has returned."""
+    for name, base in _bases_in_pydantic(cls).items():
+        if name in _SECRET_BASES:
+            if _SECRET_BASES[name] is not object:
+                expect(content, _SECRET_BASES[name])
+            secret = object.__new__(cls)
+            base.__init__(secret, content)
+            return secret
+    return cls(expect(content, str))
+
+
+def model_state(model: Any, layout: Layout) -> dict[str, object]:
+    """Return what a model has besides its fields, by the keys under which it is stored."""
+    state: dict[str, object] = {}
+    if model.__pydantic_fields_set__ != layout.fields.keys():
+        state["!set"] = sorted(model.__pydantic_fields_set__)
+    if model.__pydantic_extra__ is not None:
+        state["!extra"] = model.__pydantic_extra__
+    if model.__pydantic_private__ is not None:
+        state["!private"] = model.__pydantic_private__
+    return state
+
+
+def restore_model(model: Any, layout: Layout, state: dict[str, object], stored: set[str]) -> None:
+    """Set what the constructor of a model sets. *stored* has the fields that were not filled in."""
+    extra: dict[str, object] | None = None
+    if "!extra" in state or layout.cls.model_config.get("extra") == "allow":
+        extra = expect_dict(state.get("!extra", {}))
+    given = stored
+    if "!set" in state:
+        given = {expect(name, str) for name in expect_list(state["!set"])}
+        given &= {*layout.fields, *(extra or ())}
+    private: dict[str, object] | None = None
+    if layout.cls.__private_attributes__:
+        private = _with_private_defaults(layout.cls, expect_dict(state.get("!private", {})))
+    object.__setattr__(model, "__pydantic_fields_set__", given)
+    for name, content in (("__pydantic_extra__", extra), ("__pydantic_private__", private)):
+        if name in layout.slots or content is not None:  # a `RootModel` has no such slots
+            object.__setattr__(model, name, content)
+
+
+def _with_private_defaults(cls: Any, stored: dict[str, object]) -> dict[str, object]:
+    private = dict(stored)
+    for name, attribute in cls.__private_attributes__.items():
+        if name in private:
+            continue
+        if attribute.default_factory is not None:
+            private[name] = attribute.default_factory()
+        elif attribute.default is not sys.modules["pydantic_core"].PydanticUndefined:
+            private[name] = attribute.get_default()
+    return private
+
+
+def serialized_field(model: Any, name: str) -> str | None:
+    """Return a field as pydantic's JSON; None unless `validated_field` returns an equal value."""
+    content = getattr(model, name)
+    try:
+        dumped = model.__pydantic_serializer__.to_python(
+            model, mode="json", include={name}, by_alias=False, round_trip=True, warnings="error"
+        )
+        text = json.dumps(dumped if model.__pydantic_root_model__ else dumped[name])
+        again = validated_field(origin_of(class_of(model)), name, text)
+        is_equal = type(again) is type(content) and bool(again == content)
+    except Exception:  # of pydantic, or of the user's serializers and validators
+        return None
+    return text if is_equal else None
+
+
+def validated_field(cls: Any, name: str, text: str) -> object:
+    """Read a field with its own validators. They see plain JSON, and no other field."""
+    try:
+        return _validator(cls, name).validate_json(text)
+    except Refusal:
+        raise
+    except Exception as error:  # its text would quote the data
+        reason = f"pydantic cannot read the field {name!r} of {cls.__name__}"
+        raise Refusal(f"{reason}: {type(error).__name__}") from None
+
+
+@lru_cache(maxsize=1024)
+def _validator(cls: Any, name: str) -> Any:
+    schema = cls.__pydantic_core_schema__
+    definitions = {each["ref"]: each for each in schema.get("definitions", ())}
+    while schema["type"] != "model":  # past the validators of the whole model
+        is_reference = schema["type"] == "definition-ref"
+        schema = definitions[schema["schema_ref"]] if is_reference else schema["schema"]
+    config = schema.get("config")
+    if not cls.__pydantic_root_model__:
+        while schema["type"] != "model-fields":
+            schema = schema["schema"]
+        schema = schema["fields"][name]
+    schema = {
+        "type": "definitions",
+        "schema": schema["schema"],
+        "definitions": list(definitions.values()),
+    }
+    if "import_string" in repr(schema):
+        raise Refusal("an ImportString would import what the store names; use a str")
+    return sys.modules["pydantic_core"].SchemaValidator(schema, config)
+
+
+def is_validation_error(cls: type[Any]) -> bool:
+    """Return whether a class is pydantic's `ValidationError`, whose state no attribute has."""
+    return "ValidationError" in _bases_in_pydantic(cls)
+
+
+def validation_error_of(cls: Any, settings: list[object], lines: Iterable[object]) -> BaseException:
+    """Make a `ValidationError` from its title, type of input and `hide_input`, and its `errors`."""
+    title, input_type, hide_input = expect_list(settings, 3)
+    details = [_detail(expect_dict(line)) for line in lines]
+    made: BaseException = cls.from_exception_data(
+        expect(title, str), details, expect(input_type, str), expect(hide_input, bool)
+    )
+    return made
+
+
+def _detail(line: dict[str, object]) -> dict[str, object]:
+    location: tuple[object, ...] = expect(line["loc"], tuple)  # pyright: ignore[reportUnknownVariableType]
+    if not all(type(step) in {str, int} for step in location):
+        raise Refusal("expected names and indices as the location of an error")
+    kind = expect(line["type"], str)
+    context = expect_dict(line["ctx"]) if "ctx" in line else None
+    detail = {"type": kind, "loc": location, "input": line["input"]}
+    if "url" not in line:  # only pydantic's own kinds have a page
+        custom = sys.modules["pydantic_core"].PydanticCustomError
+        detail["type"] = custom(kind, expect(line["msg"], str), context)
+    elif context is not None:
+        detail["ctx"] = context
+    return detail

@@ -1,0 +1,156 @@
+"""The state of an object as a JSON object.
+
+The first character of a key says what it holds:
+
+- `"total"`: a declared field. If it is missing, it gets its default. If the class no longer has
+  it, the value is undecodable: only the user knows whether its data matters.
+- `"?total"`: a declared field that has its constant default. Code that lacks the field ignores it,
+  so a rollback can read it. It is stored all the same, so a changed default does not change it.
+- `"~total"`, also after `?`: a field that pydantic has serialized, with its repr.
+- `".name"`: another attribute, such as `__post_init__` sets.
+- `"!repr"`: the repr, if the class has its own. Only that is shown, as it may hide any field.
+- `"!value"`: the builtin value of a subclass of `str` or the like, a URL, or a secret.
+- `"!set"`, `"!extra"` and `"!private"`: the rest of a pydantic model.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, Flag
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor._declared import NO_DEFAULT
+from effactor._quoting import quoted
+from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.layouts import (
+    Layout,
+    can_be_attribute,
+    default_of,
+    instance_of,
+    other_attributes,
+)
+from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_list
+
+if TYPE_CHECKING:
+    from effactor._declared import DeclaredField
+    from effactor_interpreters.storage.values.reading import ValueReader
+    from effactor_interpreters.storage.values.writing import ValueWriter
+
+_MODEL_KEYS: Final = ("!set", "!extra", "!private")
+
+
+def write_object(value: object, layout: Layout, writer: ValueWriter) -> dict[str, object]:
+    """Return the state of an object that is no exception."""
+    state: dict[str, object] = {}
+    if layout.base is not None:
+        plain = layout.base.plain(value)
+        state["!value"] = writer.write_part(plain, "", is_hidden=layout.has_own_repr)
+    for field in layout.fields.values():
+        key, data = _write_field(value, field, layout, writer)
+        state[key] = data
+    for name, content in other_attributes(value, layout).items():
+        state[f".{name}"] = writer.write_part(content, f".{name}", is_hidden=True)  # no repr has it
+    if layout.is_model:
+        for key, content in models.model_state(value, layout).items():
+            state[key] = writer.write_part(content, f".<{key[1:]}>", is_hidden=key == "!private")
+    if layout.has_own_repr:
+        state["!repr"] = writer.write(quoted(value))
+    return state
+
+
+def _write_field(
+    value: object, field: DeclaredField, layout: Layout, writer: ValueWriter
+) -> tuple[str, object]:
+    """Return the key and the data of a field."""
+    name = field.name
+    content = getattr(value, name, NO_DEFAULT)
+    is_hidden = layout.hides(name)
+    try:
+        data = writer.write_part(content, f".{name}", is_hidden=is_hidden)
+    except Refusal:
+        # pydantic knows nothing of shared objects, and would write their fields.
+        can_serialize = layout.is_model and not writer.holds_shared(content)
+        text = models.serialized_field(value, name) if can_serialize else None
+        if text is None:
+            raise
+        serialized = writer.write_part([text, quoted(content)], "", is_hidden=is_hidden)
+        return (f"?~{name}" if content is field.default else f"~{name}"), serialized
+    return (f"?{name}" if writer.is_default(layout, name, data) else name), data
+
+
+def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -> object:
+    """Make an object that is no exception."""
+    attributes = read_attributes(layout, state, reader)
+    stored_fields = attributes.keys() & layout.fields.keys() if layout.is_model else set[str]()
+    fill_in_defaults(layout, attributes)
+    plain = None
+    if layout.base is not None:
+        plain = expect(reader.read_unshared(state["!value"]), layout.base.cls)
+    made = instance_of(layout, attributes, plain)
+    if layout.is_model:
+        rest = {key: reader.read_unshared(state[key]) for key in _MODEL_KEYS if key in state}
+        models.restore_model(made, layout, rest, stored_fields)
+    return made
+
+
+def read_attributes(
+    layout: Layout, state: dict[str, object], reader: ValueReader
+) -> dict[str, object]:
+    """Read the fields and other attributes in a state, by their names."""
+    attributes: dict[str, object] = {}
+    for key, data in state.items():
+        if key in layout.fields:
+            attributes[key] = reader.read_part(data, key)
+        elif key.startswith("."):
+            name = checked_attribute(key[1:], layout)
+            attributes[name] = reader.read_part(data, name)
+        elif not key.startswith(("!", "=")):
+            name = key.lstrip("?~")
+            if name not in layout.fields:
+                if key.startswith("?"):
+                    continue
+                raise Refusal(f"{layout.cls.__name__} has no field {name!r} any more; keep it")
+            if "~" in key:
+                attributes[name] = _read_serialized(layout, name, data, reader)
+            else:
+                attributes[name] = reader.read_part(data, name)
+    return attributes
+
+
+def checked_attribute(name: str, layout: Layout) -> str:
+    """Return the name of an attribute, unless it is special or would shadow a method."""
+    if name not in layout.fields and not can_be_attribute(name, layout):
+        what = f"the attribute {name!r} of {layout.cls.__name__}"
+        raise Refusal(f"{what} is special, or has the name of a method; rename it")
+    return name
+
+
+def fill_in_defaults(layout: Layout, attributes: dict[str, object]) -> None:
+    """Add the fields that the class has got since the value was stored."""
+    for name, field in layout.fields.items():
+        if name not in attributes:
+            attributes[name] = default_of(field, layout)
+
+
+def _read_serialized(layout: Layout, name: str, data: object, reader: ValueReader) -> object:
+    if not layout.is_model:
+        raise Refusal(f"{layout.cls.__name__} is no pydantic model any more; keep it one")
+    text, _repr = expect_list(reader.for_user_code.read(data), 2)
+    return models.validated_field(layout.cls, name, expect(text, str))
+
+
+def member_name(member: Enum) -> str:
+    """Name a member of an enum. Flags are joined by `|`; those without a name are a number."""
+    return str(member._name_ or member._value_)
+
+
+def member_of(cls: Any, name: str) -> object:
+    """Return the member that `member_name` has named."""
+    members = cls.__members__
+    if name in members:
+        return members[name]
+    if not issubclass(cls, Flag) or name.isidentifier():
+        raise Refusal(f"{cls.__name__} lacks a member; keep it, as an alias", quoted(name))
+    bits = 0
+    for flag in name.split("|"):
+        bits |= members[flag].value if flag in members else int(flag, 0)
+    return cls(bits)

@@ -1,0 +1,170 @@
+"""`ValueReader` turns JSON data, which may be forged, into a value."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._quoting import class_of, quoted
+from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.exceptions import read_exception, read_unnamed_exception
+from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
+from effactor_interpreters.storage.values.layouts import layout_of
+from effactor_interpreters.storage.values.objects import member_of, read_object
+from effactor_interpreters.storage.values.refusal import (
+    Refusal,
+    expect,
+    expect_dict,
+    expect_list,
+    refusal_of,
+)
+
+if TYPE_CHECKING:
+    from effactor.topics._codecs import Conversion
+    from effactor_interpreters.storage.values.vocabulary import Vocabulary
+
+_REFERENCES: Final = ("$shared", "$extension")
+
+
+class References(Enum):
+    """Which shared objects, and which results of an extension, a part may contain."""
+
+    ALL = auto()
+    BY_IDENTITY = auto()  # in a key: those whose hash and equality run no code
+    NONE = auto()  # in what is given to the user's code, which could call them
+
+
+@final
+class ValueReader:
+    """Reads values. Its methods raise `Refusal`, or what the reader of a type raises."""
+
+    def __init__(self, vocabulary: Vocabulary, references: References = References.ALL) -> None:
+        self.vocabulary = vocabulary
+        self._references = references
+
+    @cached_property
+    def for_user_code(self) -> ValueReader:
+        """Reads what is given to code of the user's or of a library."""
+        if self._references is References.NONE:
+            return self
+        return ValueReader(self.vocabulary, References.NONE)
+
+    @cached_property
+    def for_keys(self) -> ValueReader:
+        """Reads the keys of dicts and the items of sets."""
+        if self._references is not References.ALL:
+            return self
+        return ValueReader(self.vocabulary, References.BY_IDENTITY)
+
+    @cached_property
+    def inside_object(self) -> ValueReader:
+        """Reads the attributes of an object. If that is a key, its `__hash__` will use them."""
+        return self if self._references is References.ALL else self.for_user_code
+
+    def read(self, data: Any) -> object:
+        """Return the value of JSON data."""
+        cls = type(data)  # pyright: ignore[reportUnknownVariableType]
+        if cls is list:
+            return self.read_list(data)
+        if cls is not dict:
+            return data
+        if len(data) == 1:
+            [(key, content)] = data.items()
+            if key.startswith("$"):
+                return self._read_tagged(key, content)
+        return {key: self.read(each) for key, each in data.items()}
+
+    def read_list(self, items: list[object]) -> list[object]:
+        """Return the values of a list of JSON data."""
+        return list(map(self.read, items))
+
+    def read_part(self, data: object, name: str) -> object:
+        """Read an attribute. A refusal names it."""
+        try:
+            return self.read(data)
+        except Exception as error:
+            raise refusal_of(error).within(f".{name}") from None
+
+    def read_unshared(self, data: Any) -> object:
+        """Read a container that is taken apart. It may hold shared objects, but not be one."""
+        inner = data
+        while class_of(inner) is dict and inner.keys() == {"$hidden"}:
+            inner = inner["$hidden"]
+        is_reference = class_of(inner) is dict and any(key in inner for key in _REFERENCES)
+        return (self.for_user_code if is_reference else self).read(data)
+
+    def read_registered(self, conversion: Conversion, data: object) -> object:
+        """Return the value of what a registered `encode` has returned."""
+        plain = self.for_user_code.read(data)
+        try:
+            return conversion.decode(plain)
+        except Exception as error:  # its text could quote what the repr of the type hides
+            reason = f"the decode of {conversion.name} has raised {type(error).__name__}"
+            raise Refusal(reason) from None
+
+    def _read_tagged(self, key: str, content: object) -> object:
+        form = FORMS_BY_KEY.get(key)
+        if form is not None:
+            return form.read(content, self)
+        if key == "$hidden":
+            return self._read_hidden(content)
+        if key == "$shared":
+            return self._checked_reference(self._shared_object(expect(content, str)))
+        if key == "$registered":
+            name, data, _repr = expect_list(content, 3)
+            return self.read_registered(self._conversion(expect(name, str)), data)
+        if key == "$extension" and self.vocabulary.extension is not None:
+            parts = self.read_list(expect_list(content))
+            return self._checked_reference(self.vocabulary.extension.from_parts(parts))
+        return self.inside_object._read_instance(key[1:], content)  # noqa: SLF001 - the same class
+
+    def _read_hidden(self, data: object) -> object:
+        try:
+            return self.read(data)
+        except Exception as error:
+            raise refusal_of(error).hidden() from None
+
+    def _shared_object(self, name: str) -> object:
+        shared = self.vocabulary.shared.by_name
+        if name not in shared:
+            raise Refusal(f"add {quoted(name)} to Durable(shared=...)")
+        return shared[name]
+
+    def _checked_reference(self, value: object) -> object:
+        cls = class_of(value)
+        if self._references is References.ALL or cls is str or cls is bytes:
+            return value
+        has_only_identity = cls.__hash__ is object.__hash__ and cls.__eq__ is object.__eq__
+        if self._references is References.BY_IDENTITY and has_only_identity:
+            return value
+        raise Refusal(
+            "a shared object cannot be part of a key, of an item of a set, or of a registered "
+            "type; use its name there"
+        )
+
+    def _conversion(self, name: str) -> Conversion:
+        conversions = self.vocabulary.conversions_by_name
+        if name not in conversions:
+            way_out = f"add it with ActorSystem(codec=Codec().with_(..., name={quoted(name)}))"
+            raise Refusal(f"the type {quoted(name)} is not registered; {way_out}")
+        return conversions[name]
+
+    def _read_instance(self, name: str, content: object) -> object:
+        if type(content) is dict and "!unnamed" in content:
+            return read_unnamed_exception(name, expect_dict(content), self)  # pyright: ignore[reportUnknownArgumentType]
+        cls = self.vocabulary.classes.find(name)
+        if issubclass(cls, Enum):
+            return member_of(cls, expect(self.for_user_code.read(content), str))  # pyright: ignore[reportUnknownArgumentType]
+        state = expect_dict(content)  # pyright: ignore[reportUnknownArgumentType]
+        if issubclass(cls, BaseException):
+            return read_exception(cls, state, self)
+        layout = layout_of(cls)
+        if layout is not None:
+            return read_object(layout, state, self)
+        if not models.is_wrapper(cls):
+            raise Refusal(f"the type {cls.__name__} cannot be stored")
+        try:
+            return models.wrapper_of(cls, self.read(state["!value"]))
+        except Exception as error:
+            raise refusal_of(error).hidden() from None

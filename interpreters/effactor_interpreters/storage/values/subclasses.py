@@ -1,0 +1,120 @@
+"""Subclasses of builtin types, such as `class Email(str)`.
+
+One that is written in Python comes back with its class: it is stored as its builtin value and its
+attributes. One that is written in C cannot be made without its constructor. If it equals a plain
+number, string or UUID, as those of numpy and asyncpg do, it comes back as that.
+
+Only methods of the builtin type are called, because a subclass may override each.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from uuid import UUID
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+class BuiltinBase(NamedTuple):
+    """A builtin type whose subclasses can be stored. `Any` is an instance of such a subclass."""
+
+    cls: type[Any]
+    plain: Callable[[Any], object]  # returns an equal value of exactly `cls`
+    derive: Callable[[Any, Any], object]  # takes a subclass and a plain value; the way back
+
+
+def _immutable(base: Any, plain: Callable[[Any], object]) -> BuiltinBase:
+    return BuiltinBase(base, plain, base.__new__)
+
+
+def _mutable(base: Any, plain: Callable[[Any], object]) -> BuiltinBase:
+    def derive(cls: Any, value: object) -> object:
+        made = base.__new__(cls)
+        base.__init__(made, value)
+        return made
+
+    return BuiltinBase(base, plain, derive)
+
+
+def _of_attributes(base: Any, *names: str) -> BuiltinBase:
+    def derive(cls: Any, value: object) -> object:
+        return base.__new__(cls, **{name: getattr(base, name).__get__(value) for name in names})
+
+    return BuiltinBase(base, partial(derive, base), derive)
+
+
+def _ordered_dict(cls: Any, value: Any) -> object:
+    base: Any = OrderedDict
+    made = base.__new__(cls)
+    for key, each in base.items(value):
+        base.__setitem__(made, key, each)
+    return made
+
+
+def _uuid(cls: Any, value: UUID) -> object:
+    made = object.__new__(cls)
+    UUID.__init__(made, int=value.int)
+    return made
+
+
+_DAY: Final = ("year", "month", "day")
+_TIME: Final = ("hour", "minute", "second", "microsecond", "tzinfo", "fold")
+
+BASES: Final = {
+    base.cls: base
+    for base in (
+        _immutable(str, str.__str__),
+        _immutable(bytes, bytes.__bytes__),
+        _immutable(int, int.__int__),
+        _immutable(float, float.__float__),
+        _immutable(Decimal, Decimal),
+        _immutable(tuple, lambda value: tuple(tuple[Any, ...].__iter__(value))),
+        _immutable(frozenset, frozenset),
+        _mutable(list, list[Any].copy),
+        _mutable(set, set),
+        _mutable(dict, lambda value: dict(dict[Any, Any].items(value))),
+        BuiltinBase(OrderedDict, partial(_ordered_dict, OrderedDict), _ordered_dict),
+        BuiltinBase(UUID, partial(_uuid, UUID), _uuid),
+        _of_attributes(date, *_DAY),
+        _of_attributes(time, *_TIME),
+        _of_attributes(datetime, *_DAY, *_TIME),
+        _of_attributes(timedelta, "days", "seconds", "microseconds"),
+    )
+}
+
+_IMMUTABLE_TYPE: Final = 1 << 8  # a flag that no class statement sets
+
+
+def native_base(cls: Any) -> Any:
+    """Return the nearest class that is written in C: it decides what an instance consists of."""
+    while not (cls.__flags__ & _IMMUTABLE_TYPE or has_native_allocator(cls)):
+        cls = cls.__base__
+    return cls
+
+
+def has_native_allocator(cls: Any) -> bool:
+    """Return whether the class itself has a `__new__` that is written in C."""
+    allocator = vars(cls).get("__new__")
+    return type(allocator) is type(len) and allocator.__self__ is cls
+
+
+def builtin_base(cls: Any) -> BuiltinBase | None:
+    """Return the builtin type from which a class statement has derived this class, or None."""
+    native = native_base(cls)
+    if native is object and UUID in cls.__mro__:
+        return BASES[UUID]
+    return BASES.get(native)
+
+
+def plain_equal(value: object) -> object | None:
+    """Return the plain value that an instance of a subclass in C equals, or None."""
+    for cls in (str, bytes, int, float, UUID):
+        if issubclass(type(value), cls):
+            plain = BASES[cls].plain(value)
+            return plain if value == plain else None
+    return None

@@ -1,0 +1,170 @@
+"""`Values` encodes, decodes and digests what is stored. The package describes the format."""
+
+from __future__ import annotations
+
+import json
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._quoting import class_of, naming, quoted
+from effactor.errors import HandlerFailed, Undecodable, Unencodable
+from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor_interpreters.storage.values.class_names import ClassNames
+from effactor_interpreters.storage.values.digests import Digester
+from effactor_interpreters.storage.values.display import shown
+from effactor_interpreters.storage.values.omitted import Omission, Omitted
+from effactor_interpreters.storage.values.reading import ValueReader
+from effactor_interpreters.storage.values.refusal import Refusal, refusal_of
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, Extension, Vocabulary
+from effactor_interpreters.storage.values.writing import ValueWriter, to_json
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from contextlib import AbstractContextManager
+
+    from effactor.topics._codecs import Conversion
+
+_EXITS: Final = (Succeeded, FailedWith, Died, Interrupted)
+
+
+@final
+class Values:
+    """Encodes, decodes and digests what is stored."""
+
+    def __init__(
+        self,
+        renames: Mapping[str, type[Any]] | None = None,
+        shared: Mapping[str, object] | None = None,
+        *,
+        conversions: Mapping[type[Any], Conversion] | None = None,
+        extension: Extension | None = None,
+    ) -> None:
+        """Check the renames.
+
+        Args:
+            renames: The class for each former name.
+            shared: Objects that are stored as their names.
+            conversions: The functions of the user's own types, as `Codec.conversions` has them.
+            extension: What stores functions and the like.
+        """
+        classes = ClassNames(renames)
+        self.renames: Mapping[str, type[Any]] = classes.renames
+        self._vocabulary = Vocabulary(classes, conversions or {}, shared or {}, extension)
+        self._reader = ValueReader(self._vocabulary)
+
+    @property
+    def shared(self) -> Mapping[str, object]:
+        """The shared objects, by name."""
+        return self._vocabulary.shared.by_name
+
+    def with_shared(self, shared: Mapping[str, object]) -> Values:
+        """Return values that also know these objects by their names."""
+        return self._with({**self.shared, **shared}, self._vocabulary.extension)
+
+    def with_extension(self, extension: Extension) -> Values:
+        """Return values that also store what the extension accepts."""
+        return self._with(self.shared, extension)
+
+    def _with(self, shared: Mapping[str, object], extension: Extension | None) -> Values:
+        conversions = self._vocabulary.conversions
+        return Values(self.renames, shared, conversions=conversions, extension=extension)
+
+    def shared_name(self, value: object) -> str | None:
+        """Return the name of a shared object; None for any other."""
+        return self._vocabulary.shared.names_by_id.get(id(value))
+
+    def naming_shared(self) -> AbstractContextManager[None]:
+        """Return a context in which all quoted texts have `<name>` for a shared object."""
+        return naming(self._vocabulary.shared)
+
+    def name(self, cls: type[Any]) -> str:
+        """Return the name of a class in keys: without its module, and as before any rename."""
+        return self._vocabulary.classes.short_name(cls)
+
+    def dumps(self, value: object, defect: object = None) -> str:
+        """Encode a value, or raise `Unencodable`. A *defect* in it notes where it was raised."""
+        with self.naming_shared():
+            try:
+                data = ValueWriter(self._reader, defect).write(value)
+                text = to_json(data)
+                _check_size(text)
+                if '"$' in text:
+                    self._reader.read(data)
+            except Exception as error:
+                reason = refusal_of(error).text()
+            else:
+                return text
+        raise self.unencodable(value, reason)
+
+    def loads(self, text: str) -> Any:
+        """Decode a value, or raise `Undecodable`."""
+        try:
+            data = json.loads(text)
+            return self._reader.read(data) if '"$' in text else data
+        except Exception as error:
+            with self.naming_shared():
+                reason = refusal_of(error).text()
+        raise undecodable("stored value", text, reason)
+
+    def dumps_exit(self, outcome: Exit[Any, Any]) -> str:
+        """Encode an exit, or raise `Unencodable`. A defect in it notes where it was raised."""
+        return self.dumps(outcome, _defect_in(outcome))
+
+    def loads_exit(self, text: str) -> Exit[Any, Any]:
+        """Decode an exit, or raise `Undecodable`."""
+        outcome: Exit[Any, Any] = self.loads(text)
+        if class_of(outcome) not in _EXITS:
+            raise undecodable("stored exit", text, "it is not an exit")
+        return outcome
+
+    def digest(self, value: object) -> str:
+        """Return 16 hexadecimal digits that equal values share in all processes; never raises."""
+        return _hashed(Digester(self._vocabulary).text(value))
+
+    def strict_digest(self, value: object) -> str:
+        """Return the digest, or raise `Unencodable` for a part that it would not cover."""
+        digester = Digester(self._vocabulary)
+        text = digester.text(value)
+        if digester.uncovered:
+            raise self.unencodable(
+                value,
+                f"{digester.uncovered[0]} cannot be compared in a replay; pass values and named "
+                "functions, name the object in shared=, or register its type with "
+                "ActorSystem(codec=...)",
+            )
+        return _hashed(text)
+
+    def unencodable(self, value: object, reason: str) -> Unencodable:
+        """Return an error whose text has only the names of shared objects, wherever it is read."""
+        if not self.shared:
+            return Unencodable(value, reason)
+        with self.naming_shared():
+            omission = Omission("Unencodable.message", type(value).__name__, quoted(value))
+        return Unencodable(Omitted(omission), reason)
+
+
+def undecodable(what: str, text: object, reason: str) -> Undecodable:
+    """Return an error whose data has no hidden fields. A damaged row may hold what is no text."""
+    return Undecodable(what, shown(str(text)).encode(errors="replace"), reason)
+
+
+def _check_size(text: str) -> None:
+    size = len(text.encode())
+    if size > MAX_BYTES:
+        raise Refusal(f"it has {size} bytes, over 1 MiB; store it elsewhere, by a key")
+
+
+def _defect_in(outcome: Exit[Any, Any]) -> object:
+    """Return the exception of a `Died`, or that which a failed handler has raised; else None."""
+    defect: object = None
+    if isinstance(outcome, Died):
+        defect = outcome.defect
+    elif isinstance(outcome, FailedWith) and isinstance(outcome.error, HandlerFailed):
+        defect = outcome.error
+    while isinstance(defect, HandlerFailed):
+        defect = defect.cause
+    return defect
+
+
+def _hashed(text: str) -> str:
+    return blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()

@@ -1,0 +1,237 @@
+"""`ValueWriter` turns a value into JSON data."""
+
+from __future__ import annotations
+
+import gc
+import json
+import math
+import re
+from enum import Enum
+from functools import lru_cache
+from types import FunctionType, ModuleType
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor._declared import NO_DEFAULT
+from effactor._quoting import class_of, quoted
+from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.exceptions import ExceptionWriter
+from effactor_interpreters.storage.values.forms import form_of
+from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
+from effactor_interpreters.storage.values.objects import member_name, write_object
+from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
+from effactor_interpreters.storage.values.refusal import Refusal, refusal_of
+from effactor_interpreters.storage.values.subclasses import plain_equal
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
+
+if TYPE_CHECKING:
+    from effactor.topics._codecs import Conversion
+    from effactor_interpreters.storage.values.forms import Form
+    from effactor_interpreters.storage.values.reading import ValueReader
+
+to_json: Final = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, separators=(",", ":")
+).encode
+
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
+_LARGEST_JSON_INTEGER: Final = (1 << 64) - 1
+# The rest is for the texts and the placeholders that stand for what does not fit.
+_ROOM_FOR_PARTS_OF_EXCEPTIONS: Final = MAX_BYTES * 9 // 10
+
+
+@final
+class ValueWriter:
+    """Writes one value. Its methods raise `Refusal`."""
+
+    def __init__(self, reader: ValueReader, defect: object = None) -> None:
+        """If the value contains the exception *defect*, that gets a note on where it was raised."""
+        self.reader = reader
+        self.vocabulary = reader.vocabulary
+        self.defect = defect
+        self.omitted_count = 0
+        self._shared_names = reader.vocabulary.shared.names_by_id
+        self._enclosing: set[int] = set()  # the ids of the values around the current part
+        self._room = _ROOM_FOR_PARTS_OF_EXCEPTIONS
+
+    def write(self, value: Any) -> object:
+        """Return the JSON data of a value."""
+        cls = type(value)  # pyright: ignore[reportUnknownVariableType]
+        if value is None or cls is bool:
+            return value
+        if cls is int and abs(value) <= _LARGEST_JSON_INTEGER:
+            return value
+        if cls is float and math.isfinite(value):
+            return value
+        identity = id(value)
+        if identity in self._shared_names:
+            return {"$shared": self._shared_names[identity]}
+        if cls is str and (value.isascii() or not _SURROGATE.search(value)):
+            return value
+        if identity in self._enclosing or len(self._enclosing) > MAX_DEPTH:
+            raise Refusal(f"it contains itself, or has over {MAX_DEPTH} levels; flatten it")
+        self._enclosing.add(identity)
+        try:
+            return self._write_compound(value)
+        except Exception as error:
+            raise refusal_of(error).about(value) from None
+        finally:
+            self._enclosing.remove(identity)
+
+    def write_part(self, part: object, step: str, *, is_hidden: bool) -> object:
+        """Write the part of an object that is at a *step* such as `.total`."""
+        try:
+            data = self.write(part)
+        except Refusal as refusal:
+            if is_hidden:
+                refusal.hidden()
+            raise refusal.within(step) from None
+        return {"$hidden": data} if is_hidden else data
+
+    def try_to_write(self, part: object, reader: ValueReader) -> object:
+        """Write a part of an exception; `NO_DEFAULT` if it does not fit, or *reader* refuses it."""
+        room = self._room
+        try:
+            data = self.write(part)
+            reader.read(data)
+            size = len(to_json(data).encode())
+        except Exception:
+            self._room = room
+            return NO_DEFAULT
+        # An exception has omitted what does not fit.
+        if size > room and not issubclass(class_of(part), BaseException):
+            self._room = room
+            return NO_DEFAULT
+        self._room = room - size
+        return data
+
+    def is_default(self, layout: Layout, name: str, data: object) -> bool:
+        """Return whether the data of a field is that of its constant default."""
+        field = layout.fields[name]
+        if field.default is NO_DEFAULT and field.factory is None:
+            return False
+        default = _written_defaults(self.reader, layout.cls).get(name, NO_DEFAULT)
+        # The texts tell 1 from True and 1.0.
+        return data is default or (data == default and to_json(data) == to_json(default))
+
+    def holds_shared(self, value: object) -> bool:
+        """Return whether a shared object is anywhere in a value, of whatever classes."""
+        pending = [value] if self._shared_names else []
+        seen: set[int] = set()
+        while pending:
+            part = pending.pop()
+            if id(part) in self._shared_names:
+                return True
+            is_code = issubclass(type(part), type | ModuleType | FunctionType)
+            if not is_code and id(part) not in seen:
+                seen.add(id(part))
+                pending += gc.get_referents(part)
+        return False
+
+    def _write_compound(self, value: Any) -> object:
+        cls = class_of(value)
+        if cls is list:
+            return self._write_items(value)
+        if cls is dict and all(map(self._is_json_key, value)):
+            return self._write_entries(value)
+        form = form_of(cls)
+        if form is not None:
+            return self._write_form(value, form)
+        extension = self.vocabulary.extension
+        parts = None if extension is None else extension.to_parts(value)
+        if parts is not None:
+            return {"$extension": self._write_items(parts)}
+        conversion = self.vocabulary.conversion_of(cls)
+        if conversion is not None:
+            return self._write_registered(value, conversion)
+        return self._write_instance(value)
+
+    def _write_items(self, items: list[object]) -> list[object]:
+        written: list[object] = []
+        try:
+            for each in items:
+                written.append(self.write(each))  # noqa: PERF401 - its length is the failing index
+        except Refusal as refusal:
+            raise refusal.within(f"[{len(written)}]") from None
+        return written
+
+    def _is_json_key(self, key: object) -> bool:
+        if type(key) is not str or key.startswith("$") or id(key) in self._shared_names:
+            return False
+        return key.isascii() or not _SURROGATE.search(key)
+
+    def _write_entries(self, entries: dict[str, object]) -> dict[str, object]:
+        written: dict[str, object] = {}
+        for key, each in entries.items():
+            try:
+                written[key] = self.write(each)
+            except Refusal as refusal:
+                raise refusal.within(f"[{quoted(key, 50)}]") from None
+        return written
+
+    def _write_form(self, value: object, form: Form) -> object:
+        data: Any = self.write(form.simplify(value))
+        if type(value) in {set, frozenset}:
+            data.sort(key=to_json)  # the same text under each hash seed
+        elif type(value) in {Omitted, OmittedError}:
+            self.omitted_count += 1
+        return {f"${form.tag}": data}
+
+    def _write_registered(self, value: object, conversion: Conversion) -> object:
+        data = self.write(conversion.encode(value))
+        again = self.reader.read_registered(conversion, data)
+        if class_of(value).__eq__ is object.__eq__:
+            is_same = self.write(conversion.encode(again)) == data
+        else:
+            is_same = bool(again == value)
+        if type(again) is not type(value) or not is_same:
+            reason = f"the encode and decode of {conversion.name} change it; mend them"
+            raise Refusal(reason, f"it would come back as {quoted(again)}")
+        return {"$registered": [conversion.name, data, self.write(quoted(value))]}
+
+    def _write_instance(self, value: Any) -> object:
+        cls = class_of(value)
+        if issubclass(cls, Enum):
+            return {self._key_of(cls): self.write(member_name(value))}
+        layout = layout_of(cls)
+        if layout is not None:
+            if issubclass(cls, BaseException):
+                return ExceptionWriter(value, layout, self).write()
+            return {self._key_of(cls): write_object(value, layout, self)}
+        content = models.content_of(value)
+        if content is not NO_DEFAULT:
+            data = self.write_part(content, "", is_hidden=True)
+            return {self._key_of(cls): {"!value": data, "!repr": self.write(quoted(value))}}
+        plain = plain_equal(value)
+        if plain is None:
+            raise Refusal(why_no_value(cls))
+        return self.write(plain)
+
+    def _key_of(self, cls: type[Any]) -> str:
+        name = self.vocabulary.classes.stored_name(cls)
+        if name is None:
+            where = f"{cls.__qualname__} is not found in {cls.__module__}"
+            raise Refusal(f"{where}; define it at top level")
+        return f"${name}"
+
+
+def why_no_value(cls: type[Any]) -> str:
+    """Say that instances of a class cannot be stored, and what to do."""
+    name = cls.__name__
+    registration = f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
+    return (
+        f"the type {name} cannot be stored; convert it to builtin types or a dataclass, "
+        f"or register it with {registration}"
+    )
+
+
+@lru_cache(maxsize=1024)
+def _written_defaults(reader: ValueReader, cls: Any) -> dict[str, object]:
+    layout: Any = layout_of(cls)
+    written: dict[str, object] = {}
+    for name, default in constant_defaults(cls).items():
+        try:
+            written[name] = ValueWriter(reader).write_part(
+                default, "", is_hidden=layout.hides(name)
+            )
+        except Refusal:  # then no value that is stored has this default
+            continue
+    return written

@@ -1,0 +1,75 @@
+"""Forge stored values, and notice if decoding touches a shared object."""
+
+from __future__ import annotations
+
+import copy
+import json
+from typing import TYPE_CHECKING, Any
+
+from hypothesis import strategies as st
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+touched: list[str] = []
+"""What was done to a `Tripwire`."""
+
+
+class Tripwire:
+    """Records each use but `repr`."""
+
+
+def _recorder(name: str) -> Any:
+    def record(*_arguments: object, **_keywords: object) -> None:
+        touched.append(name)
+        raise RuntimeError(name)
+
+    return record
+
+
+for _name in "call getattr hash eq lt bool iter len getitem index int float str".split():  # noqa: SIM905
+    setattr(Tripwire, f"__{_name}__", _recorder(_name))
+
+TRIPWIRE = Tripwire()
+
+
+def _containers(data: Any) -> Iterator[Any]:
+    """Yield the lists and dicts in JSON data that are not empty."""
+    if data and type(data) in {list, dict}:
+        yield data
+        for each in data.values() if type(data) is dict else data:
+            yield from _containers(each)
+
+
+def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.SearchStrategy[str]:
+    """Change genuine texts in a few places, using each other's parts and keys, and these."""
+    trees = [json.loads(text) for text in genuine]
+    containers = [each for tree in trees for each in _containers(tree)]
+    genuine_keys = sorted({key for each in containers if type(each) is dict for key in each})
+    any_key = st.sampled_from(genuine_keys) | st.sampled_from(keys)
+    atoms = st.sampled_from([None, True, 0, -1, 10**12, 1.5, "", "a", "1e999999999", [], {}])
+    any_part = st.sampled_from(parts) | st.sampled_from(containers) | atoms
+
+    @st.composite
+    def forged(draw: st.DrawFn) -> str:
+        root = [copy.deepcopy(draw(st.sampled_from(trees)))]
+        for _ in range(draw(st.integers(1, 3))):
+            places = list(_containers(root))
+            container = places[draw(st.integers(0, len(places) - 1))]
+            place = draw(st.sampled_from(list(_keys_of(container))))
+            change = draw(st.sampled_from(["replace", "wrap", "rename", "add"]))
+            if change == "wrap":
+                container[place] = {draw(any_key): container[place]}
+            elif change == "replace" or type(container) is list:
+                container[place] = copy.deepcopy(draw(any_part))
+            elif change == "rename":
+                container[draw(any_key)] = container.pop(place)
+            else:
+                container[draw(any_key)] = copy.deepcopy(draw(any_part))
+        return json.dumps(root[0])
+
+    return forged()
+
+
+def _keys_of(container: Any) -> Any:
+    return container.keys() if type(container) is dict else range(len(container))
