@@ -182,6 +182,8 @@ class Catalog:
         self._own_classes.add(cls)
         yield from (_Mention(base, None, is_only_called=True) for base in cls.__bases__)
         for name, member in list(vars(cls).items()):
+            if name == "__init__":  # it builds no steps, but may keep what the methods call
+                continue
             if type(member) in {staticmethod, classmethod}:
                 yield _Mention(member.__func__, None, is_only_called=True)
             elif type(member) is property:

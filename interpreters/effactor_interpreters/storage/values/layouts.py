@@ -41,6 +41,8 @@ class Layout(NamedTuple):
     slots: dict[str, MemberDescriptorType]  # attributes outside `__dict__`, also such as `errno`
     base: BuiltinBase | None  # if it is a subclass of `str` or the like, and no named tuple
     is_model: bool  # of pydantic
+    is_struct: bool  # of msgspec
+    caches_hash: bool  # as attrs can
     has_own_repr: bool  # which may hide any field
 
     def hides(self, name: str) -> bool:
@@ -78,6 +80,8 @@ def layout_of(cls: Any) -> Layout | None:
         slots=slots,
         base=base,
         is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
+        is_struct=_is_struct(cls),
+        caches_hash=_ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ()),
         has_own_repr=not (is_exception or has_builtin_repr) and names_in_repr(cls) is None,
     )
 
@@ -176,11 +180,11 @@ def instance_of(layout: Layout, attributes: dict[str, object], plain: object = N
         made = layout.base.derive(cls, plain)
     elif issubclass(cls, tuple):
         made = tuple.__new__(layout.cls, [attributes.pop(name) for name in layout.fields])
-    elif hasattr(cls, "__struct_fields__"):
+    elif layout.is_struct:
         made = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
     else:
         made = object.__new__(cls)
-    if _caches_hash(layout.cls):
+    if layout.caches_hash:
         attributes[_ATTRS_HASH] = None
     set_attributes(made, attributes, layout.slots)
     return made
@@ -197,11 +201,6 @@ def set_attributes(
             slots[name].__set__(made, each)
         else:
             object.__getattribute__(made, "__dict__")[name] = each
-
-
-@lru_cache(maxsize=1024)
-def _caches_hash(cls: Any) -> bool:
-    return _ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ())
 
 
 class Unannounced:

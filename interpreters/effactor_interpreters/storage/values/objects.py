@@ -80,7 +80,7 @@ def _write_field(
 def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -> object:
     """Make an object that is no exception."""
     attributes = read_attributes(layout, state, reader)
-    stored_fields = attributes.keys() & layout.fields.keys() if layout.is_model else set[str]()
+    stored_names = list(attributes)
     fill_in_defaults(layout, attributes)
     plain = None
     if layout.base is not None:
@@ -88,7 +88,7 @@ def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -
     made = instance_of(layout, attributes, plain)
     if layout.is_model:
         rest = {key: reader.read_unshared(state[key]) for key in _MODEL_KEYS if key in state}
-        models.restore_model(made, layout, rest, stored_fields)
+        models.restore_model(made, layout, rest, layout.fields.keys() & stored_names)
     return made
 
 

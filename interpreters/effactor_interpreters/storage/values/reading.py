@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from effactor.topics._codecs import Conversion
     from effactor_interpreters.storage.values.vocabulary import Vocabulary
 
+_NESTED: Final = frozenset({list, dict})  # all other JSON data is its own value
 _REFERENCES: Final = ("$shared", "$extension")
 
 
@@ -73,14 +74,18 @@ class ValueReader:
             [(key, content)] = data.items()
             if key.startswith("$"):
                 return self._read_tagged(key, content)
-        return {key: self.read(each) for key, each in data.items()}
+        return {
+            key: self.read(each) if type(each) in _NESTED else each for key, each in data.items()
+        }
 
     def read_list(self, items: list[object]) -> list[object]:
         """Return the values of a list of JSON data."""
-        return list(map(self.read, items))
+        return [self.read(each) if type(each) in _NESTED else each for each in items]
 
     def read_part(self, data: object, name: str) -> object:
         """Read an attribute. A refusal names it."""
+        if type(data) not in _NESTED:
+            return data
         try:
             return self.read(data)
         except Exception as error:
@@ -156,7 +161,7 @@ class ValueReader:
         cls = self.vocabulary.classes.find(name)
         if issubclass(cls, Enum):
             return member_of(cls, expect(self.for_user_code.read(content), str))  # pyright: ignore[reportUnknownArgumentType]
-        state = expect_dict(content)  # pyright: ignore[reportUnknownArgumentType]
+        state: dict[str, object] = expect(content, dict)  # pyright: ignore[reportUnknownArgumentType, reportUnknownVariableType]
         if issubclass(cls, BaseException):
             return read_exception(cls, state, self)
         layout = layout_of(cls)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from effactor._quoting import class_of, error_text, one_line, quoted
+from effactor._quoting import error_text, one_line, quoted
 
 T = TypeVar("T")
 
@@ -60,10 +60,9 @@ def refusal_of(error: Exception) -> Refusal:
 
 def expect(part: object, cls: type[T]) -> T:
     """Return a part that has exactly this class: a subclass could have other methods."""
-    if class_of(part) is not cls:
+    if type(part) is not cls:
         raise Refusal(f"expected {cls.__name__}, got {type(part).__name__}")
-    checked: Any = part
-    return checked  # type: ignore[no-any-return]
+    return part
 
 
 def expect_list(part: object, length: int | None = None) -> list[object]:

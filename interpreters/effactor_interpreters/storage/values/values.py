@@ -88,8 +88,7 @@ class Values:
                 data = ValueWriter(self._reader, defect).write(value)
                 text = to_json(data)
                 _check_size(text)
-                if '"$' in text:
-                    self._reader.read(data)
+                self._read(data, text)
             except Exception as error:
                 reason = refusal_of(error).text()
             else:
@@ -99,12 +98,20 @@ class Values:
     def loads(self, text: str) -> Any:
         """Decode a value, or raise `Undecodable`."""
         try:
-            data = json.loads(text)
-            return self._reader.read(data) if '"$' in text else data
+            return self._read(json.loads(text), text)
         except Exception as error:
             with self.naming_shared():
                 reason = refusal_of(error).text()
         raise undecodable("stored value", text, reason)
+
+    def _read(self, data: Any, text: str) -> object:
+        """Return the value of JSON data. Its text tells when there is no need to walk through it."""
+        tag_count = text.count('"$')
+        if tag_count == 0:
+            return data
+        if tag_count == 1 and text.startswith('{"$ok":') and len(data) == 1:
+            return Succeeded(data["$ok"])
+        return self._reader.read(data)
 
     def dumps_exit(self, outcome: Exit[Any, Any]) -> str:
         """Encode an exit, or raise `Unencodable`. A defect in it notes where it was raised."""
