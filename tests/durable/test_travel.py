@@ -9,8 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
-from os import system
-from subprocess import check_call
+from subprocess import check_call, getoutput
 from typing import Any
 
 import pytest
@@ -18,6 +17,7 @@ from forgery import TRIPWIRE, forgeries, touched
 from hypothesis import given, settings
 
 from effactor import Actor, ActorRef, Do, SendOptions, free_ask, free_call, free_tell, program
+from effactor._quoting import class_of
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs import Effect, Program, free_join, free_lookup, free_stop, perform
 from effactor.topics import free_publish, topic
@@ -31,7 +31,7 @@ SALES = topic("sales", int, key=lambda sale: sale)
 
 
 def charge(*_arguments: object, **_keywords: object) -> None:
-    system("true")  # noqa: S605, S607
+    getoutput("true")  # noqa: S605, S607
     subprocess.run(["true"], check=True)  # noqa: S607
 
 
@@ -177,7 +177,8 @@ def named(name: str) -> object:
 
 
 def call(function: object, **changes: object) -> object:
-    return {"Call": {"function": function, "args": {"$tuple": []}, "kwargs": {}} | changes}
+    content: dict[str, object] = {"function": function, "args": {"$tuple": []}, "kwargs": {}}
+    return {"Call": content | changes}
 
 
 def tell(**changes: object) -> object:
@@ -187,7 +188,10 @@ def tell(**changes: object) -> object:
 CHARGE = named(f"{HERE}:charge")
 WIRE = {"$shared": "wire"}
 NOT_LISTED = [
-    *(f"{HERE}:{name}" for name in ("unused", "system", "subprocess.run", "check_call", "helper")),
+    *(
+        f"{HERE}:{name}"
+        for name in ("unused", "getoutput", "subprocess.run", "check_call", "helper")
+    ),
     *(f"{HERE}:{name}" for name in ("os.remove", "charge.__builtins__", "free_call")),
     *("subprocess:run", "subprocess:check_call", "builtins:eval"),
     *("<gateway>._reset", "<gateway>.__setattr__", "<gateway>.run"),
@@ -195,7 +199,7 @@ NOT_LISTED = [
 FORGED: dict[str, object] = {
     **{name: call(named(name)) for name in NOT_LISTED},
     "a text as the function": call("eval"),
-    "a partial of a value": call({"$extension": [1, {"$tuple": []}, {}]}),
+    "a partial of a value": call(json.loads('{"$extension": [1, {"$tuple": []}, {}]}')),
     "shared arguments": call(CHARGE, args=WIRE),
     "a huge range as arguments": call(CHARGE, args={"$range": [0, 10**12, 1]}),
     "numbers as keywords": call(CHARGE, kwargs={"$dict": [[1, 2]]}),
@@ -232,8 +236,8 @@ FORGERIES = forgeries(
 def test_no_forgery_touches_a_shared_object_or_names_another_function(text: str) -> None:
     touched.clear()
     with suppress(Undecodable):
-        function = getattr(TRAVEL.loads(text), "function", None)
-        while type(function) is partial:
+        function: Any = getattr(TRAVEL.loads(text), "function", None)
+        while class_of(function) is partial:
             function = function.func
-        assert all(function is not each for each in (system, check_call, subprocess.run, unused))
+        assert all(function is not each for each in (getoutput, check_call, subprocess.run, unused))
     assert touched == []

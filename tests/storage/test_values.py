@@ -453,7 +453,7 @@ async def test_a_topic_reads_a_former_name_as_a_declared_type() -> None:
         (lambda: 1, "a lambda"),
         (threading.Lock(), "a lock"),
         (threading.Event().wait, "a Event"),
-        (partial(deep, object()), "a object"),
+        (partial(again, object()), "a object"),
         (cycle(), "a value that contains itself"),
     ],
     ids=lambda each: each if isinstance(each, str) else "",

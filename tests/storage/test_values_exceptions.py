@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-import asyncpg
+import asyncpg  # type: ignore[import-untyped]  # pyright: ignore[reportMissingTypeStubs]
 import httpx
 import pydantic
 import pytest
@@ -93,6 +93,12 @@ def test_an_exception_keeps_its_class_text_and_attributes(error: Exception) -> N
     assert vars(back) == vars(error)
     for name in ("args", "code", "errno", "filename", "exceptions"):
         assert repr(getattr(back, name, None)) == repr(getattr(error, name, None))
+
+
+def test_a_variable_that_has_another_class_now_is_not_taken_for_the_stored_one() -> None:
+    text = VALUES.dumps(Renamed()).replace("NameThatNoVariableHas", "FormerContent")
+    with pytest.raises(errors.Undecodable, match="no class"):
+        VALUES.loads(text)
 
 
 class Order(pydantic.BaseModel):

@@ -112,7 +112,7 @@ VALUES = Values(
 )
 WIRE = {"$shared": "wire"}
 CLOSE = {"$shared": "close"}
-ARMED = {"$ValueError": {"!args": [], ".encode": CLOSE, ".lower": CLOSE, ".items": CLOSE}}
+ARMED: object = {"$ValueError": {"!args": [], ".encode": CLOSE, ".lower": CLOSE, ".items": CLOSE}}
 HUGE = {"$range": [0, 10**12, 1]}
 
 FORGED: dict[str, object] = {

@@ -18,7 +18,7 @@ import attrs
 import msgspec
 import pydantic
 import pytest
-from asyncpg.pgproto import pgproto
+from asyncpg.pgproto import pgproto  # type: ignore[import-untyped]  # pyright: ignore[reportMissingTypeStubs]
 from pydantic import BaseModel, Field
 from typing_extensions import override
 
@@ -221,7 +221,10 @@ def release(library: str, default: object = None) -> Any:
         return dataclasses.make_dataclass("Books", fields)
     if library == "msgspec":
         return msgspec.defstruct("Books", fields)
-    body = {"__annotations__": {each[0]: each[1] for each in fields}, "__module__": __name__}
+    body: dict[str, Any] = {
+        "__annotations__": {each[0]: each[1] for each in fields},
+        "__module__": __name__,
+    }
     if default is not None:
         body["currency"] = default
     if library == "attrs":
@@ -229,7 +232,7 @@ def release(library: str, default: object = None) -> Any:
     if library == "pydantic":
         return type("Books", (BaseModel,), body)
     names = [each[0] for each in fields]
-    return collections.namedtuple("Books", names, defaults=[default] * (len(names) - 1))  # noqa: PYI024
+    return collections.namedtuple("Books", names, defaults=[default] * (len(names) - 1))  # noqa: PYI024  # pyright: ignore[reportUntypedNamedTuple]
 
 
 LIBRARIES = ["dataclasses", "attrs", "pydantic", "msgspec", "named tuples"]

@@ -121,7 +121,7 @@ HOLDERS: dict[str, object] = {
     "containers": {"a": [(GATEWAY,)]},
     "dataclass": Login(GATEWAY, ""),
     "method": GATEWAY.charge,
-    "partial": partial(print, GATEWAY.charge, to=GATEWAY),
+    "partial": partial(Login, GATEWAY.charge, password=GATEWAY),
     "own repr": SimpleNamespace(gateway=GATEWAY),
     "exception": ValueError("down", GATEWAY),
     "own text": KeyError(GATEWAY),

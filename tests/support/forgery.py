@@ -8,8 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
 
+from effactor._quoting import class_of
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+_ATOMS: list[object] = [None, True, 0, -1, 10**12, 1.5, "", "a", "1e999999999", [], {}]
 
 touched: list[str] = []
 """What was done to a `Tripwire`."""
@@ -35,9 +39,9 @@ TRIPWIRE = Tripwire()
 
 def _containers(data: Any) -> Iterator[Any]:
     """Yield the lists and dicts in JSON data that are not empty."""
-    if data and type(data) in {list, dict}:
+    if data and class_of(data) in {list, dict}:
         yield data
-        for each in data.values() if type(data) is dict else data:
+        for each in data.values() if class_of(data) is dict else data:
             yield from _containers(each)
 
 
@@ -45,10 +49,9 @@ def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.Se
     """Change genuine texts in a few places, using each other's parts and keys, and these."""
     trees = [json.loads(text) for text in genuine]
     containers = [each for tree in trees for each in _containers(tree)]
-    genuine_keys = sorted({key for each in containers if type(each) is dict for key in each})
+    genuine_keys = sorted({key for each in containers if class_of(each) is dict for key in each})
     any_key = st.sampled_from(genuine_keys) | st.sampled_from(keys)
-    atoms = st.sampled_from([None, True, 0, -1, 10**12, 1.5, "", "a", "1e999999999", [], {}])
-    any_part = st.sampled_from(parts) | st.sampled_from(containers) | atoms
+    any_part = st.sampled_from(parts) | st.sampled_from(containers) | st.sampled_from(_ATOMS)
 
     @st.composite
     def forged(draw: st.DrawFn) -> str:
@@ -60,7 +63,7 @@ def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.Se
             change = draw(st.sampled_from(["replace", "wrap", "rename", "add"]))
             if change == "wrap":
                 container[place] = {draw(any_key): container[place]}
-            elif change == "replace" or type(container) is list:
+            elif change == "replace" or class_of(container) is list:
                 container[place] = copy.deepcopy(draw(any_part))
             elif change == "rename":
                 container[draw(any_key)] = container.pop(place)
@@ -72,4 +75,4 @@ def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.Se
 
 
 def _keys_of(container: Any) -> Any:
-    return container.keys() if type(container) is dict else range(len(container))
+    return container.keys() if class_of(container) is dict else range(len(container))

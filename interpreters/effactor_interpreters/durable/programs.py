@@ -138,7 +138,7 @@ class Programs:
 
     def functions(self) -> list[Callable[..., Any]]:
         """Return the generator functions of the programs."""
-        return [body.function for body, _ in self._known.values()]
+        return [known.body.function for known in self._known.values()]
 
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of the modules of the programs, and of those that these import."""

@@ -1,5 +1,7 @@
 """The names under which classes are stored, such as `shop.orders:Receipt`, and the way back.
 
+A class that is in a variable with another name has both: `shop.errors:Declined=CardError`.
+
 A name is only looked up in the dicts of loaded modules, so a forged one imports and runs nothing.
 Public modules of effactor are the exception, because they load their names at the first use.
 """
@@ -66,12 +68,18 @@ class ClassNames:
         """Return the class of a name, or raise `MissingClass`."""
         cls = self._found.get(name) or self._look_up(name)
         if cls is None:
-            way_out = f"import its module, or add ActorSystem(renames={{{name!r}: NewClass}})"
+            former = name.partition("=")[0]
+            way_out = f"import its module, or add ActorSystem(renames={{{former!r}: NewClass}})"
             raise MissingClass(f"no class {name} is loaded; {way_out}")
         return cls
 
     def _look_up(self, name: str) -> type[Any] | None:
-        cls = self.renames.get(name.replace(":", ".")) or _loaded_class(name)
+        variable, _, own_name = name.partition("=")
+        cls = self.renames.get(variable.replace(":", "."))
+        if cls is None:
+            cls = _loaded_class(variable)
+            if cls is not None and own_name and cls.__name__ != own_name:
+                return None  # the variable, such as that of a loop, has another class now
         if cls is not None:
             self._found[name] = cls
         return cls
@@ -103,7 +111,7 @@ def _possible_names(cls: type[Any]) -> Iterator[str]:
         for variable, content in list(_variables(sys.modules.get(module)).items()):
             if content is cls:
                 importable = module_of(_CLASS_OF_THE_SCRIPT) if module == "__main__" else module
-                yield f"{importable}:{variable}"
+                yield f"{importable}:{variable}={cls.__name__}"
 
 
 def _variables(scope: object) -> Mapping[str, object]:

@@ -84,7 +84,7 @@ def _tagged(tag: str, content: Any) -> str:
 
 
 def _instance(tag: str, content: Any) -> str:
-    name = tag.rpartition(":")[2].rpartition("<locals>.")[2]
+    name = tag.rpartition(":")[2].rpartition("<locals>.")[2].rpartition("=")[2]
     cls = class_of(content)
     if content is None:
         return name

@@ -61,7 +61,9 @@ def unnamed_class(name: str, bases: tuple[type[BaseException], ...]) -> type[Bas
     matching = [
         cls
         for cls in candidates[1:]
-        if declared_name(cls) == name and not issubclass(cls, Unannounced)
+        if name.endswith(cls.__qualname__)
+        and declared_name(cls) == name
+        and not issubclass(cls, Unannounced)
     ]
     last_written = _last_written.get(name)
     if last_written is not None and last_written in matching:

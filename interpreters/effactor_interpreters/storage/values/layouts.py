@@ -16,7 +16,12 @@ from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._quoting import class_of, names_in_repr
 from effactor_interpreters.storage.values.forms import FORMS
 from effactor_interpreters.storage.values.refusal import Refusal
-from effactor_interpreters.storage.values.subclasses import BuiltinBase, builtin_base, native_base
+from effactor_interpreters.storage.values.subclasses import (
+    BASES,
+    BuiltinBase,
+    builtin_base,
+    native_base,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,10 +49,7 @@ class Layout(NamedTuple):
     is_struct: bool  # of msgspec
     caches_hash: bool  # as attrs can
     has_own_repr: bool  # which may hide any field
-
-    def hides(self, name: str) -> bool:
-        """Return whether no text may show a field."""
-        return self.has_own_repr or self.fields[name].is_hidden
+    hidden_fields: frozenset[str]
 
 
 @lru_cache(maxsize=1024)
@@ -64,7 +66,7 @@ def layout_of(cls: Any) -> Layout | None:
             return None
     if _is_named_tuple(cls):
         base = None
-    members = {name: each for owner in cls.__mro__[::-1] for name, each in vars(owner).items()}
+    members = _members(cls)
     if "__del__" in members:  # it would be run with forged attributes
         return None
     covered_by_base = () if base is None else base.cls.__mro__
@@ -74,6 +76,9 @@ def layout_of(cls: Any) -> Layout | None:
         if type(each) is MemberDescriptorType and each.__objclass__ not in covered_by_base
     }
     has_builtin_repr = base is not None and cls.__repr__ is base.cls.__repr__
+    shown = names_in_repr(cls)
+    if is_exception:  # its repr has its arguments, whatever its fields are
+        shown = tuple(field.name for field in declared or () if not field.is_hidden)
     return Layout(
         cls=cls,
         fields={field.name: field for field in declared or ()},
@@ -82,8 +87,15 @@ def layout_of(cls: Any) -> Layout | None:
         is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
         is_struct=_is_struct(cls),
         caches_hash=_ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ()),
-        has_own_repr=not (is_exception or has_builtin_repr) and names_in_repr(cls) is None,
+        has_own_repr=shown is None and not has_builtin_repr,
+        hidden_fields=frozenset(field.name for field in declared or ()).difference(shown or ()),
     )
+
+
+@lru_cache(maxsize=1024)
+def _members(cls: Any) -> dict[str, Any]:
+    """Return the attributes of a class, also the inherited ones, without calling a descriptor."""
+    return {name: each for owner in cls.__mro__[::-1] for name, each in owner.__dict__.items()}
 
 
 def _is_struct(cls: Any) -> bool:
@@ -91,7 +103,7 @@ def _is_struct(cls: Any) -> bool:
 
 
 def _is_named_tuple(cls: Any) -> bool:
-    return issubclass(cls, tuple) and hasattr(cls, "_fields")  # pyright: ignore[reportUnknownArgumentType]
+    return tuple in cls.__mro__ and hasattr(cls, "_fields")
 
 
 def other_attributes(value: object, layout: Layout) -> dict[str, object]:
@@ -117,13 +129,10 @@ def can_be_attribute(name: str, layout: Layout) -> bool:
     """Return False for a name under which a stored attribute could change what code is run."""
     if name in _NOT_STATE or (name.startswith("__") and name.endswith("__")):
         return False
-    for owner in layout.cls.__mro__:
-        if name in vars(owner):
-            member = vars(owner)[name]
-            if hasattr(type(member), "__set__"):  # a slot, or a property, which wins anyway
-                return True
-            return not (callable(member) or hasattr(type(member), "__get__"))
-    return True
+    member: object = _members(layout.cls).get(name)
+    if hasattr(class_of(member), "__set__"):  # a slot, or a property, which wins anyway
+        return True
+    return not (hasattr(class_of(member), "__get__") or callable(member))
 
 
 def default_of(field: DeclaredField, layout: Layout) -> object:
@@ -178,8 +187,8 @@ def instance_of(layout: Layout, attributes: dict[str, object], plain: object = N
     cls = layout.cls
     if layout.base is not None:
         made = layout.base.derive(cls, plain)
-    elif issubclass(cls, tuple):
-        made = tuple.__new__(layout.cls, [attributes.pop(name) for name in layout.fields])
+    elif tuple in cls.__mro__:
+        made = BASES[tuple].derive(cls, [attributes.pop(name) for name in layout.fields])
     elif layout.is_struct:
         made = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
     else:

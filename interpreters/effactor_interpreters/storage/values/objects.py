@@ -63,7 +63,7 @@ def _write_field(
     """Return the key and the data of a field."""
     name = field.name
     content = getattr(value, name, NO_DEFAULT)
-    is_hidden = layout.hides(name)
+    is_hidden = name in layout.hidden_fields
     try:
         data = writer.write_part(content, f".{name}", is_hidden=is_hidden)
     except Refusal:

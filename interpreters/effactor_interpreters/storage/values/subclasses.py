@@ -13,6 +13,7 @@ from collections import OrderedDict
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial
+from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
@@ -99,8 +100,8 @@ def native_base(cls: Any) -> Any:
 
 def has_native_allocator(cls: Any) -> bool:
     """Return whether the class itself has a `__new__` that is written in C."""
-    allocator = vars(cls).get("__new__")
-    return type(allocator) is type(len) and allocator.__self__ is cls
+    allocator = cls.__dict__.get("__new__")
+    return isinstance(allocator, BuiltinFunctionType) and allocator.__self__ is cls
 
 
 def builtin_base(cls: Any) -> BuiltinBase | None:

@@ -105,7 +105,7 @@ class Values:
         raise undecodable("stored value", text, reason)
 
     def _read(self, data: Any, text: str) -> object:
-        """Return the value of JSON data. Its text tells when there is no need to walk through it."""
+        """Return the value of JSON data. Its text tells whether there are tags to look for."""
         tag_count = text.count('"$')
         if tag_count == 0:
             return data

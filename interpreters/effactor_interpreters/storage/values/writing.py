@@ -50,7 +50,7 @@ class ValueWriter:
         self.omitted_count = 0
         self._shared_names = reader.vocabulary.shared.names_by_id
         self._enclosing: set[int] = set()  # the ids of the values around the current part
-        self._room = _ROOM_FOR_PARTS_OF_EXCEPTIONS
+        self._room: int = _ROOM_FOR_PARTS_OF_EXCEPTIONS
 
     def write(self, value: Any) -> object:
         """Return the JSON data of a value."""
@@ -230,7 +230,7 @@ def _written_defaults(reader: ValueReader, cls: Any) -> dict[str, object]:
     for name, default in constant_defaults(cls).items():
         try:
             written[name] = ValueWriter(reader).write_part(
-                default, "", is_hidden=layout.hides(name)
+                default, "", is_hidden=name in layout.hidden_fields
             )
         except Refusal:  # then no value that is stored has this default
             continue
