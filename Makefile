@@ -22,7 +22,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench clean
+.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench bench-resolves clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -47,6 +47,7 @@ help:
 	@echo "make types   check types with mypy and pyright"
 	@echo "make docs    build the documentation into docs/_build/html"
 	@echo "make bench   run the benchmarks"
+	@echo "make bench-resolves  check that the libraries of the benchmarks can be installed"
 	@echo "make format  rewrite the code in house style"
 	@echo "make setup   prepare .venv for development"
 	@echo "make clean   remove .venv and generated files"
@@ -192,7 +193,7 @@ $(KAFKA)/.ready: tests/support/kafka.pom.xml
 		org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
 	@touch $@
 
-# faust-streaming for the tests, and quixstreams for the benchmarks, in an environment of their own.
+# faust-streaming for the tests and the benchmarks, and quixstreams, in an environment of their own.
 PEERS := .venv/share/peers
 faust: $(PEERS)/.group-faust
 
@@ -239,6 +240,12 @@ docs: $(call groups,test docs) $(SCRIPTS)
 
 bench: $(call groups,test bench) kafka temporal faust $(PEERS)/.group-quixstreams
 	python -m benchmarks
+
+# Asks pip whether each of the two environments of `make bench` can be installed, and installs nothing.
+RESOLVE := $(VENV)/bin/python -m pip install --quiet --dry-run --ignore-installed
+bench-resolves: $(PACKAGE_READY)
+	$(RESOLVE) --editable . --group test --group bench
+	$(RESOLVE) --group faust --group quixstreams
 
 clean:
 	rm -rf .venv .venv-* docs/_build .coverage .coverage.* .hypothesis .import_linter_cache .mypy_cache .pytest_cache .ruff_cache

@@ -1,18 +1,24 @@
 """Streams against chained async generators; their memory; stream agents against those of Faust.
 
-faust-streaming is in the dependency group `bench`.
+faust-streaming conflicts with dbos, so `make bench` installs it in the environment of the peers.
+Its row is measured there, both sides in one process.
 """
 
 from __future__ import annotations
 
 import asyncio
 import gc
+import json
+import subprocess
 import sys
+import sysconfig
 from collections.abc import AsyncIterator, Callable
+from dataclasses import asdict
 from functools import partial
 from importlib import import_module
-from importlib.util import find_spec
 from operator import add
+from pathlib import Path
+from runpy import run_path
 from typing import Any
 
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
@@ -27,6 +33,15 @@ TOPIC = "streams"
 numbers = topic("numbers", int)
 
 EVENTS = 1_000_000
+
+ROOT = Path(__file__).parents[1]
+# The peers have no effactor. This environment has, and is searched after theirs.
+AMONG_PEERS = """
+import site, sys
+site.addsitedir(sys.argv[1])
+from benchmarks.streams import print_row_of_faust
+print_row_of_faust(int(sys.argv[2]), float(sys.argv[3]))
+"""
 
 
 async def counted(number: int) -> AsyncIterator[int]:
@@ -78,17 +93,28 @@ async def rows(effort: Effort) -> list[Row]:
         overhead(TOPIC, f"{what} a range", measured, "items", "generators", 1.5),
         overhead(TOPIC, f"{what} an async generator, ahead", measured, "ahead", "generators", 1.5),
         overhead(TOPIC, f"{what} an async generator", measured, "plain", "generators"),
-        *await against_faust(effort),
+        *against_faust(effort),
         await growth(effort.times(EVENTS)),
     ]
 
 
-async def against_faust(effort: Effort) -> list[Row]:
-    """Measure how long agents take for the events that they are sent, in memory."""
-    if find_spec("faust") is None:
-        hint = "`pip install --group bench` brings it"
-        print(f"faust-streaming is not installed: its row is left out; {hint}", file=sys.stderr)
+def against_faust(effort: Effort) -> list[Row]:
+    """Run `agents_in_memory` with the Python that has faust-streaming."""
+    python = run_path(str(ROOT / "tests" / "support" / "kafka_node.py"))["PEERS"]
+    if not python.exists():
+        print("the row of faust-streaming is left out; `make bench` sets it up", file=sys.stderr)
         return []
+    packages = sysconfig.get_path("purelib")
+    command = [python, "-c", AMONG_PEERS, packages, str(effort.repetitions), str(effort.scale)]
+    return [Row(**json.loads(subprocess.check_output(command, cwd=ROOT, timeout=900)))]
+
+
+def print_row_of_faust(repetitions: int, scale: float) -> None:
+    print(json.dumps(asdict(asyncio.run(agents_in_memory(Effort(repetitions, scale))))))
+
+
+async def agents_in_memory(effort: Effort) -> Row:
+    """Measure how long agents take for the events that they are sent, in memory."""
     faust: Any = import_module("faust")
     theirs = faust.App("theirs", store="memory://", web_enabled=False)
     theirs.finalize()
@@ -119,7 +145,7 @@ async def against_faust(effort: Effort) -> list[Row]:
     agent, others = case("theirs", theirs.agent(theirs.channel()))
     async with app, agent:
         measured = await compare(effort, ours, others)
-    return [speedup(TOPIC, "events of an agent in memory", measured, "ours", "theirs", 12)]
+    return speedup(TOPIC, "events of an agent in memory", measured, "ours", "theirs", 12)
 
 
 async def growth(events: int) -> Row:
