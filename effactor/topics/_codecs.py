@@ -210,7 +210,7 @@ class Codec:
 
         :meta private:
         """
-        return self._form_of(cls) is not None
+        return cls in self._forms_by_class or self._form_of_base(cls) is not None
 
     def encode(self, message: object) -> Encoded:
         """Encode a message as JSON, and check that decoding returns an equal message.
@@ -219,28 +219,27 @@ class Codec:
             Unencodable: If this is impossible. The error names the part of the message and the
                 reason.
         """
-        form = self._form_of(type(message))
+        form = self._forms_by_class.get(type(message)) or self._form_of_base(type(message))
         if form is None:
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
         writers, read = self._formats[form.name]
-        reasons: list[str] = []
+        first_reason = ""  # that of msgspec, whose texts say the most
         cause: Exception | None = None
         for write in writers:
             try:
                 data = write(message)
-                why = why_changed(message, read(data))
+                reason = why_changed(message, read(data))
+                if not reason:
+                    return Encoded(form.name, data)
             except (MemoryError, Unencodable):  # the second is of the value in an envelope
                 raise
             except Exception as error:
                 # The last writer says where it has failed; with msgspec's, the part is searched.
-                why = why_not(message, error, None if write is writers[-1] else write)
+                reason = why_not(message, error, None if write is writers[-1] else write)
                 cause = cause or error
-            else:
-                if not why:
-                    return Encoded(form.name, data)
-            reasons.append(why)
-        raise Unencodable(message, reasons[0] + self._hint) from cause
+            first_reason = first_reason or reason
+        raise Unencodable(message, first_reason + self._hint) from cause
 
     def decode(self, encoded: Encoded) -> Any:
         """Decode a message.
@@ -255,8 +254,7 @@ class Codec:
         Raises:
             Undecodable: If the message is not valid.
         """
-        name = self._present_name(encoded.type_name)
-        found = self._formats.get(name) or self._moved.get(name.partition(":")[2])
+        found = self._formats.get(encoded.type_name) or self._former_format(encoded.type_name)
         if found is None:
             names = quoted([form.name for form in self._forms])
             raise Undecodable(*encoded[:2], f"the codec has no type with this name, only {names}")
@@ -272,9 +270,12 @@ class Codec:
 
         :meta private:
         """
-        named_class = self._classes.get(self._present_name(encoded.type_name), object)
-        is_its = issubclass(named_class, (cls, Envelope))
-        form = None if is_its else self._forms_by_class.get(cls)
+        if cls is object:  # the topic has several types, so the name decides
+            return encoded
+        named_class = self._classes.get(encoded.type_name) or self._renamed(encoded.type_name)
+        if named_class is not None and issubclass(named_class, (cls, Envelope)):
+            return encoded
+        form = self._forms_by_class.get(cls)
         return encoded if form is None else Encoded(form.name, encoded.data)
 
     @cached_property
@@ -322,18 +323,23 @@ class Codec:
             if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
         }
 
-    def _present_name(self, name: str) -> str:
-        """Replace a former name of a declared type."""
-        if not self._renames or name in self._classes:
-            return name
-        form = self._forms_by_class.get(dict(self._renames).get(name.replace(":", ".")))
-        return name if form is None else form.name
+    def _renamed(self, name: str) -> type[Any] | None:
+        """Return the declared class that formerly had a name."""
+        for former, cls in self._renames:
+            if former == name.replace(":", ".") and cls in self._forms_by_class:
+                return cls
+        return None
 
-    def _form_of(self, cls: Any) -> _Form | None:
-        """Find how messages of a class are sent. A `PosixPath` is sent as a `Path`."""
+    def _former_format(self, name: str) -> JsonFormat | None:
+        """Return the format of a class that was renamed or moved."""
+        cls = self._renamed(name)
+        if cls is not None:
+            return self._formats[self._forms_by_class[cls].name]
+        return self._moved.get(name.partition(":")[2])
+
+    def _form_of_base(self, cls: Any) -> _Form | None:
+        """Find the base class as which an undeclared class is sent: `Path` for `PosixPath`."""
         forms = self._forms_by_class
-        if cls in forms:
-            return forms[cls]
         if declared_fields(cls) is not None or issubclass(cls, (Enum, list, tuple, dict)):
             return None  # it would lose its class, and still be equal
         return next((forms[base] for base in cls.__mro__[:-1] if base in forms), None)

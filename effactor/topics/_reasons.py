@@ -56,17 +56,21 @@ def _parts(value: Any) -> dict[Any, Any]:
     found = fields(value)
     if found is not None:
         return dict(found)
-    cls, items = class_of(value), value
+    cls = class_of(value)
     if issubclass(cls, list | tuple):
-        items = enumerate(value)
-    return dict(items) if issubclass(cls, list | tuple | dict) else {}
+        return dict(enumerate(value))
+    return dict(value) if issubclass(cls, dict) else {}
 
 
 def _change(one: Any, other: Any) -> list[Any] | None:
     """Return the way to the first part that is not equal; None if all are."""
     if _is_equal(one, other):
         return None
-    parts, others = _parts(one), _parts(other)
+    if isinstance(one, datetime) and isinstance(other, datetime):
+        # In the hour that a time zone repeats, `==` is false for the same instant in another zone.
+        return None if one.isoformat() == other.isoformat() else []
+    parts = _parts(one)
+    others = _parts(other)
     if type(one) is not type(other) or parts.keys() != others.keys():
         return []
     # Equal text have NaN and NaN, and objects whose class does not say when they are equal.
@@ -80,9 +84,6 @@ def _change(one: Any, other: Any) -> list[Any] | None:
 
 
 def _is_equal(one: Any, other: Any) -> bool:
-    if isinstance(one, datetime) and isinstance(other, datetime):
-        # In the hour that a time zone repeats, `==` is false for the same instant in another zone.
-        return one.isoformat() == other.isoformat() or one == other
     try:
         return bool(one == other)
     except Exception:  # such as arrays, whose parts are compared one by one
@@ -91,7 +92,9 @@ def _is_equal(one: Any, other: Any) -> bool:
 
 def _found(message: object, path: list[Any]) -> tuple[str, str]:
     """Write where a part of a message is, and the part, unless its class hides it."""
-    place, part, is_hidden = "", message, False
+    place = ""
+    part = message
+    is_hidden = False
     for step in path:
         parts = _parts(part)
         if step not in parts:  # a field that has another name in JSON

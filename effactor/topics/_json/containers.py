@@ -1,9 +1,9 @@
-"""The shapes of lists, sets, tuples and dicts, and of constraints."""
+"""The shapes of lists, sets, tuples, dicts and results, and of constraints."""
 
 from __future__ import annotations
 
-from collections import deque
-from typing import TYPE_CHECKING, Annotated, Any
+from collections import defaultdict, deque
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import msgspec
 from typing_extensions import override
@@ -12,7 +12,7 @@ from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, Shape, check_kind, kind_of, parse, serialize, within
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
 
 
 class Items(Shape):
@@ -137,6 +137,9 @@ class Entries(Shape):
             within("...", self._key.read, key): within("...", self._value.read, item)
             for key, item in pairs
         }
+        return self._create(entries)
+
+    def _create(self, entries: dict[Any, Any]) -> Any:
         return self.cls(entries)
 
     def _has_text_keys(self) -> bool:
@@ -158,9 +161,72 @@ class Entries(Shape):
         return self.cls is dict and dict in self.kinds()
 
 
+class EntriesWithDefault(Entries):
+    """A `defaultdict` whose factory is the class of its values: `defaultdict[str, list[int]]`."""
+
+    @override
+    def write(self, value: Any) -> Data:
+        data = super().write(value)
+        if value.default_factory is not self._value.cls:
+            raise TypeError("its factory is not the declared class of its values; use a dict")
+        return data
+
+    @override
+    def _create(self, entries: dict[Any, Any]) -> Any:
+        return defaultdict(self._value.cls, entries)
+
+
 def _key_text(key: Data) -> str:
     """Write a key as text. If it was none, it arrives changed, and the codec refuses it."""
     return key if isinstance(key, str) else serialize(key).decode()
+
+
+class Variant(NamedTuple):
+    """One case of a result: its class, the shape of its content, and how to get and wrap that."""
+
+    cls: type[Any]
+    content: Shape
+    unwrap: Callable[[Any], Any]
+    wrap: Callable[[Any], Any]
+
+
+class Variants(Shape):
+    """A `Result` or a `Maybe` of the library returns: `{"success": 5}`."""
+
+    def __init__(self, cls: type[Any], variants: Mapping[str, Variant]) -> None:
+        self.cls = cls
+        self._variants = {key: each for key, each in variants.items() if issubclass(each.cls, cls)}
+
+    @override
+    def write(self, value: Any) -> Data:
+        for key, variant in self._variants.items():
+            if isinstance(value, variant.cls):
+                return {key: variant.content.write(variant.unwrap(value))}
+        raise TypeError(f"expected {self.cls.__name__}, got {type(value).__name__}")
+
+    @override
+    def read(self, data: Data) -> Any:
+        check_kind(data, dict)
+        for key, variant in self._variants.items():
+            if list(data) == [key]:
+                return variant.wrap(variant.content.read(data[key]))
+        raise ValueError(f"expected one of the keys {list(self._variants)}")
+
+    @override
+    def kinds(self) -> Collection[type]:
+        return (dict,)
+
+    @override
+    def parts(self) -> Collection[Shape]:
+        return [variant.content for variant in self._variants.values()]
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return False
 
 
 class Constrained(Shape):

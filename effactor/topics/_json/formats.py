@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import typing
-from collections import Counter, OrderedDict, abc, deque
+from collections import Counter, OrderedDict, abc, defaultdict, deque
 from enum import Enum
 from functools import cached_property
 from types import NoneType, UnionType
@@ -22,11 +22,14 @@ from typing import (
 )
 
 import msgspec
+from returns.maybe import Maybe, Nothing, Some
+from returns.result import Failure, Result, Success
 from typing_extensions import ReadOnly, is_typeddict, override
 
 from effactor._declared import declared_fields
 from effactor._type_hints import arguments_of, module_of, unaliased
 from effactor.topics._json import containers, pydantic_types, records, scalars
+from effactor.topics._json.containers import Variant
 from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize
 from effactor.topics._json.unions import Union
 
@@ -180,14 +183,30 @@ class Formats:
             return containers.Deque(deque, self.shape_of(first))
         if cls is Counter:
             return containers.Entries(Counter, self.shape_of(first), self.shape_of(int))
+        if cls is defaultdict:
+            return containers.EntriesWithDefault(cls, self.shape_of(first), self.shape_of(second))
         if cls in _ENTRIES:
             return containers.Entries(_ENTRIES[cls], self.shape_of(first), self.shape_of(second))
         return None
+
+    def _result(self, cls: type[Any], annotation: Any) -> Shape:
+        first, second, *_ = (*get_args(annotation), Any, Any)
+        content = self.shape_of(first)
+        error = content if cls is Failure else self.shape_of(second)
+        variants = {
+            "success": Variant(Success, content, Success[Any].unwrap, Success),
+            "failure": Variant(Failure, error, Failure[Any].failure, Failure),
+            "some": Variant(Some, content, Some[Any].unwrap, Some),
+            "nothing": Variant(type(Nothing), self.shape_of(None), _no_content, _nothing),
+        }
+        return containers.Variants(cls, variants)
 
     def _instance(self, cls: type[Any], annotation: Any) -> Shape:
         with_fields = _class_with_fields(cls)
         if with_fields is not None:
             return self._known.setdefault(annotation, with_fields(annotation, self.shape_of))
+        if cls in (Result, Success, Failure, Maybe, Some):
+            return self._result(cls, annotation)
         if issubclass(cls, Enum):
             return scalars.Members(cls)
         if cls in scalars.STANDARD:
@@ -239,6 +258,14 @@ class _Alias(Shape):
     @override
     def parts(self) -> Collection[Shape]:
         return (self._shape,)
+
+
+def _no_content(_value: object) -> None:
+    return None
+
+
+def _nothing(_content: None) -> object:
+    return Nothing
 
 
 def _format_of(shape: Shape) -> JsonFormat:

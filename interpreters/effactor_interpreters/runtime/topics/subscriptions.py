@@ -82,6 +82,7 @@ class Subscriptions:
         # What `route` has returned, by topic; for senders that have subscribed, by both.
         self.routes: dict[str | tuple[str, Any], tuple[Any, ...]] = {}
         self._consumers: dict[tuple[Subscription[Any], Cell], GroupConsumer] = {}
+        self._has_codec = system.codec != _BUILTINS
         self._with_system_codec: dict[str, _Extended] = {}  # by the name of the topic
         self._lanes: dict[Subscription[Any], Lanes] = {}
         self.groups: Final[dict[tuple[str, str], None]] = {}  # it has joined: topic and name
@@ -185,13 +186,13 @@ class Subscriptions:
 
     def with_system_codec(self, topic: Topic[Any]) -> Topic[Any]:
         """Return a topic that also knows the types of `ActorSystem(codec=...)`."""
-        codec = topic.codec.including(self.system.codec)
-        if codec is topic.codec:
+        if not self._has_codec:
             return topic
         known = self._with_system_codec.get(topic.name)
         if known is None or known.declared is not topic:
             if len(self._with_system_codec) >= _MOST_ROUTES:
                 self._with_system_codec.clear()
+            codec = topic.codec.including(self.system.codec)
             known = _Extended(topic, replace(topic, codec=codec))
             self._with_system_codec[topic.name] = known
         return known.extended
