@@ -207,12 +207,31 @@ def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
 
 def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
     for code in ("purchases", "purchases:order", "purchases:PROGRAMS", "purchases purchases:order"):
-        assert lines(shop, f"check shop.db {code}") == ["no run would be stuck"]
+        verdict, not_covered = lines(shop, f"check shop.db {code}")
+        assert verdict == "no run would be stuck"
+        assert not_covered.startswith("not covered: what lies ahead")
     shop.write("changed.py", ORDERS.replace("abs, -1", "abs, -2"))
-    [line] = lines(shop, "check shop.db changed", status=1)
-    assert line.startswith("the run 'waiting' is stuck: event ")
+    line, _ = lines(shop, "check shop.db changed", status=1)
+    assert line.startswith("the run 'waiting' is stuck: at position 1 its journal has")
     assert [run["id"] for run in data(shop, "check shop.db changed", status=1)] == ["waiting"]
     assert sql("SELECT state FROM runs WHERE id = 'waiting'") == [("running",)]
+
+
+def test_result_prints_how_a_run_has_ended_and_does_not_wait(shop: Shell) -> None:
+    assert lines(shop, "result shop.db paid") == ["Receipt(total=1)"]
+    assert "Declined" in lines(shop, "result shop.db declined", status=1)[0]
+    assert lines(shop, "result shop.db waiting", status=1) == ["no result yet: the run is running"]
+    assert data(shop, "result shop.db paid")["state"] == "succeeded"
+
+
+def test_restart_continues_only_a_failed_run(shop: Shell) -> None:
+    refusal = shop.effactor("runs", "restart", "shop.db", "paid")
+    assert refusal.status == 2
+    assert "has not failed, it is succeeded" in refusal.err
+    assert "from 1 to 2" in shop.effactor("runs", "restart", "shop.db", "declined", "--at", "9").err
+    assert lines(shop, "restart shop.db declined") == ["restarted"]
+    shown = lines(shop, "show shop.db declined")
+    assert shown[1:] == ["1 TIME restart after Declined: too much", "running"]
 
 
 def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
@@ -264,7 +283,8 @@ def test_prune_deletes_the_old_replies_in_postgres(
 
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     evil = "'a' || char(27, 10, 13, 127, 155, 8238) || 'b'"
-    sql(f"UPDATE runs SET call = {evil}, note = {evil}, waits = json_array({evil})")  # noqa: S608
+    waits = f"json_array(json_object('position', '0', 'kind', 'step', 'text', {evil}))"
+    sql(f"UPDATE runs SET call = {evil}, reason = {evil}, waits = {waits}")  # noqa: S608
     sql(f"UPDATE events SET what = {evil}, body = {evil}")  # noqa: S608
     shows = [f"show shop.db waiting --format {each}" for each in ("text", "mermaid", "html")]
     for command in ("list shop.db", "list shop.db --json", "show shop.db paid --json", *shows):

@@ -26,7 +26,7 @@ from effactor import (
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
 from effactor.programs import Sleep
-from effactor_interpreters.durable import driver, interpreter
+from effactor_interpreters.durable import driver, sql_engine
 from effactor_interpreters.storage import database
 
 if TYPE_CHECKING:
@@ -74,6 +74,10 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.cancel("9"), LookupError, "no run with the id '9'"),
     (lambda d: d.status("8"), LookupError, "'8'; start it first"),
     (signal_too_late, LookupError, "'7' has ended"),
+    (lambda d: d.result("8"), LookupError, "no run with the id '8'"),
+    (lambda d: d.restart("8"), LookupError, "no run with the id '8'"),
+    (lambda d: d.restart("8", at=0), ValueError, "at must be"),
+    (lambda d: d.restart("8", at="1"), TypeError, "at must be"),
     (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
     (lambda d: d.prune(-1), ValueError, "older_than must be"),
     (lambda d: d.__aenter__(), RuntimeError, "open already"),
@@ -98,6 +102,7 @@ async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> N
         ({"programs": [order(1)]}, TypeError, "not called"),
         ({"programs": [as_main(pure(1)), as_main(pure(2))]}, ValueError, "two programs"),
         ({"handlers": {int: str}}, TypeError, "a subclass of Effect"),
+        ({"grace_period": -1}, ValueError, "grace_period must be"),
         ({"shared": [1]}, TypeError, "shared must be a dict"),
     ],
 )
@@ -122,8 +127,8 @@ async def test_a_run_needs_an_owner() -> None:
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A path; and shorter pauses for who uses it."""
-    monkeypatch.setattr(interpreter, "_POLL", 0.005)
-    monkeypatch.setattr(driver, "PAUSE", 0.005)
+    monkeypatch.setattr(sql_engine, "POLL_INTERVAL", 0.005)
+    monkeypatch.setattr(driver, "RETRY_PAUSE", 0.005)
     return tmp_path / "shop.db"
 
 
@@ -138,7 +143,7 @@ def execute(file: Path, sql: str) -> None:
         db.executescript(sql)
 
 
-@pytest.mark.parametrize("kind", ["text", "other", "newer"])
+@pytest.mark.parametrize("kind", ["text", "other", "newer", "older"])
 def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str) -> None:
     if kind == "text":
         file.write_text("orders\n" * 100)
@@ -146,9 +151,10 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
         execute(file, "CREATE TABLE runs (x)")
     else:
         asyncio.run(life(pure(1), path=file))
-        execute(file, "PRAGMA user_version = 2")
+        execute(file, f"PRAGMA user_version = {3 if kind == 'newer' else 1}")
     before = file.read_bytes()
-    words = "has format 2.*upgrade" if kind == "newer" else "not a file of effactor"
+    formats = {"newer": "has format 3.*upgrade", "older": "has format 1.*use a new file"}
+    words = formats.get(kind, "not a file of effactor")
     with pytest.raises(StoreFailed, match=words):
         asyncio.run(life(pure(1), path=file))
     assert file.read_bytes() == before
@@ -187,7 +193,7 @@ async def test_the_next_owner_waits_but_not_for_ever(
     async with process(main := as_main(free_signal("go")), path=file) as durable:
         await durable.start(main(), id="r")
         with monkeypatch.context() as patch:
-            patch.setattr(interpreter, "PATIENCE", 0.02)
+            patch.setattr(sql_engine, "PATIENCE", 0.02)
             with pytest.raises(StoreFailed, match="another Durable owns its runs"):
                 await life(pure(1), path=link)
         following = asyncio.ensure_future(life(free_signal("go"), path=file))
@@ -219,7 +225,8 @@ async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -
         return "x" * 50_000
 
     async with process(main := as_main(free_call(fails).map(len)), path=file) as durable:
-        own: Any = durable._database._connection  # pyright: ignore[reportPrivateUsage]
+        file_store: Any = durable._store  # pyright: ignore[reportPrivateUsage]
+        own = file_store._connection
         with (
             closing(sqlite3.connect(file, isolation_level=None)) as other,
             pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"),
@@ -243,7 +250,16 @@ async def test_a_step_waits_for_the_store_of_its_actor(file: Path, send: Any) ->
         assert await durable.run(main(), id="r") == 2
 
 
-@pytest.mark.parametrize("damage", ["DELETE FROM events", "UPDATE events SET at = 'x'"])
+@pytest.mark.parametrize(
+    "damage",
+    [
+        "DELETE FROM events",
+        "UPDATE events SET at = 'x'",
+        "UPDATE events SET n = n + 1",
+        "UPDATE events SET reaction = '[1]'",
+        "UPDATE events SET reaction = NULL",
+    ],
+)
 async def test_a_damaged_journal_makes_its_run_stuck(file: Path, damage: str) -> None:
     async with process(order, path=file) as durable:
         await durable.start(order("tea"), id="7")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from dataclasses import dataclass
 from operator import attrgetter
@@ -18,6 +19,7 @@ from lives import (
     Note,
     Read,
     as_main,
+    events_of,
     life,
     outsider,
     process,
@@ -102,19 +104,11 @@ async def test_a_stored_step_is_not_performed_again_and_one_in_flight_keeps_its_
     body = zip_(free_call(call).then(free_call(call)), free_call(call, 10))
     assert await life(body, 5) == SUSPENDED
     assert len(set(keys)) == 3  # equal steps have different keys
-    in_flight = [key for key in keys if not any(key[:-1] == k[:-1] for k in keys if k != key)]
+    in_flight = [key for key in keys if key.endswith("/0.1.0")]
     assert await life(body) == (3, 4)
     assert keys[3:] == in_flight
     assert await life(body) == (3, 4)  # an ended run returns its stored result
     assert len(keys) == 4
-
-
-@simulated
-async def test_a_step_in_flight_gets_a_new_key_if_its_arguments_change() -> None:
-    keys, call = recorder()
-    await life(free_call(call, 10, "a"), 1)
-    await life(free_call(call, 10, "b"))
-    assert len(set(keys)) == 2
 
 
 @simulated
@@ -133,6 +127,18 @@ async def test_a_persistent_actor_changes_once_for_a_step_that_is_repeated(send:
     body = send(BOOK, Note("a", 2)).then(free_ask(BOOK, Read()))
     assert await life(body, 1) == SUSPENDED  # a tell, too, is not done before it is handled
     assert await life(body) == ["a"]
+
+
+class Keys(Actor[str]):
+    def on_receive(self, _: str) -> str:
+        return step_key()
+
+
+@pytest.mark.parametrize("options", [None, SendOptions(priority=1)])
+@simulated
+async def test_a_message_without_an_id_has_the_key_of_its_step(options: Any) -> None:
+    key = await life(free_ask(Keys, "key", options=options))
+    assert re.fullmatch(r"r/\w{8}/0", key)
 
 
 @pytest.mark.parametrize(("id_", "times"), [(None, 3), ("charge 7", 1)])
@@ -283,7 +289,7 @@ async def test_a_restart_that_lasts_longer_than_a_timeout_fires_it() -> None:
 
 
 @simulated
-async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps() -> None:
+async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps() -> None:
     undo = free_ask(BOOK, Note("first")).then(free_sleep(10)).then(free_ask(BOOK, Note("second")))
     body = free_sleep(DAY).ensure(undo.attempt())
     await life(body, 1)
@@ -309,7 +315,7 @@ async def test_no_outcome_is_stored_while_the_system_shuts_down(mode: Any) -> No
         running = asyncio.ensure_future(durable.run(main(), id="r"))
         await asyncio.sleep(1)
         await system.shutdown(mode)
-        with pytest.raises(RunSuspended, match="goes on at the next start"):
+        with pytest.raises(RunSuspended, match="continues at the next start"):
             await running
     async with process(main) as durable:
         assert await durable.run(main(), id="r") == 1
@@ -380,8 +386,7 @@ async def test_again_empties_the_history_and_carries_signals_over() -> None:
             await durable.signal("r", "add", number)
     async with process(total) as durable:
         await asyncio.sleep(1)
-        events = await durable._journal.events("r")  # pyright: ignore[reportPrivateUsage]
-        assert [event.what for event in events] == ["total(6)"]
+        assert [event.what for event in await events_of(durable)] == ["total(6)"]
         await durable.signal("r", "add")
         assert await durable.run(total(0), id="r") == 6
 
@@ -392,7 +397,11 @@ async def test_again_empties_the_history_and_carries_signals_over() -> None:
 @simulated
 async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None:
     original = [1]
-    assert await life(free_call(lambda: original).map(lambda got: got is not original))
+
+    def get() -> list[int]:
+        return original
+
+    assert await life(free_call(get).map(lambda got: got is not original))
 
 
 @pytest.mark.parametrize(
@@ -401,7 +410,9 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
         (free_ask(BOOK, Knock()), BusyError, "0"),
         (fail("no"), Failed, "no"),
         (free_call(int, "x"), ValueError, "invalid literal"),
-        (pure(object()), Unencodable, "convert the object"),
+        (free_call(lambda: 1), Unencodable, "needs a named function.*lambda"),
+        (free_call(bool, object()), Unencodable, "values as its arguments.*shared="),
+        (free_call(attrgetter("real"), 1), Unencodable, "needs a named function"),
         (perform(Quote("tea")), UnhandledEffect, "Quote"),
         (pure(None).map(lambda _: step_key()), RuntimeError, "free_call"),
         (free_spawn(Echo), NoInterpreter, r"virtual\(Class, id\)"),

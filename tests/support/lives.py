@@ -12,10 +12,13 @@ from uuid import uuid4
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor.interpreters import Durable, simulate
+from effactor_interpreters.durable.sql_engine import SqlEngine
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
+
+    from effactor_interpreters.durable.events import Event
 
 P = ParamSpec("P")
 
@@ -109,6 +112,13 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
         running = asyncio.ensure_future(durable.run(main(), id="r"))
         await asyncio.wait([running], timeout=seconds)
         return SUSPENDED if running.cancel() else running.result()
+
+
+async def events_of(durable: Durable, run: str = "r") -> list[Event]:
+    """Read the journal of a run on SQLite."""
+    engine = durable._engine  # pyright: ignore[reportPrivateUsage]
+    assert isinstance(engine, SqlEngine)
+    return (await engine.journal.events(run)).events
 
 
 async def until(is_true: Callable[[], Any]) -> None:

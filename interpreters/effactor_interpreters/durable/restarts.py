@@ -159,7 +159,12 @@ def plan_restart(
             f"restart: at must be the number of an event of the run {quoted(run)}, from 1 to "
             f'{end.number}, got {at}; "effactor runs show" lists them'
         )
-    if cut == end.number or (cut == failure_cut and failure.is_in_body):
+    # Only unread signals follow the event at which the program has ended.
+    last = next(event for event in reversed(events) if Reaction.loads(event.reaction).has_ended)
+    after_last = last.number + 1
+    cut = min(cut, after_last)
+    reopened: Event | None
+    if cut == after_last or (cut == failure_cut and failure.is_in_body):
         reopened = events[cut - 1]._replace(reaction=Reaction().dumps(), is_settled=False)
         passed = _steps_begun(events[cut - 1 :])
     else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from functools import lru_cache, partial
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._quoting import class_of, quoted
@@ -78,11 +79,11 @@ def _signature_of_function(function: Callable[..., Any], *, is_method: bool) -> 
     return signature
 
 
-def _signature(function: Callable[..., Any]) -> inspect.Signature:
+def _signature(function: Any) -> inspect.Signature:
     """Return the signature, which takes long to compute; never cache the object of a method."""
     if inspect.ismethod(function):
         return _signature_of_function(function.__func__, is_method=True)
-    if inspect.isfunction(function) or inspect.isclass(function):
+    if class_of(function) in {FunctionType, type}:
         return _signature_of_function(function, is_method=False)
     return inspect.signature(function)
 

@@ -1,0 +1,353 @@
+"""`Requests`: what the program of a run asks for, and what it still waits for.
+
+The time, random draws and `free_patched` are answered at once, from the current event and the seed.
+Steps, sleeps and waits for signals get a position and an entry, and wait for an event.
+
+Invariant: a tell that has begun cannot be interrupted, because under `run_free` it is delivered.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Reversible
+from datetime import UTC, datetime
+from functools import partial
+from hashlib import blake2b
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
+from uuid import UUID
+
+from effactor._quoting import class_of, quoted
+from effactor.errors import NoInterpreter, Undecodable, Unencodable
+from effactor.programs import _environment as operations
+from effactor.programs._names import name_of
+from effactor.programs._sending import Tell
+from effactor.streams import _sources as sources
+from effactor_interpreters.durable import positions
+from effactor_interpreters.durable.events import (
+    Entry,
+    Event,
+    Wait,
+)
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.steps import STEPS, Step, shown_arguments
+from effactor_interpreters.durable.timers import RunTimer, RunTimers
+from effactor_interpreters.runtime.system.operations import log_line
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+    from effactor_interpreters.durable.events import EntryKind
+    from effactor_interpreters.durable.positions import NumberedBranch
+    from effactor_interpreters.durable.recorder import Recorder
+    from effactor_interpreters.fibers.carrying import Carrier
+    from effactor_interpreters.fibers.stepping import Request
+    from effactor_interpreters.storage.values import Values
+
+_INSTEAD: Final = (
+    "what it returns would not survive a crash; ask a virtual actor, virtual(Class, id), or an "
+    "actor class, free_ask(Class, message); make a stream from a list; or do this inside a "
+    "handler or free_call"
+)
+_LISTED_WAITS: Final = 20
+_KEY_SEED: Final = 8  # characters of the seed in the key of a step
+
+
+class _Open(NamedTuple):
+    """A step, or a wait for a signal, that has no outcome yet."""
+
+    request: Request
+    entry: Entry
+
+
+class RequestOwner(Protocol):
+    """The machine of a run, as its requests see it."""
+
+    @property
+    def run(self) -> str:
+        """The id of the run."""
+        ...
+
+    @property
+    def full_path(self) -> str:
+        """What the lines of `free_log` call the run."""
+        ...
+
+    @property
+    def event(self) -> Event:
+        """The event to which the program reacts."""
+        ...
+
+    def is_quiet(self) -> bool:
+        """Tell whether logs are left out."""
+        ...
+
+    def refuse(self, reason: str) -> None:
+        """Make the run stuck."""
+
+    def raised(self, error: BaseException) -> None:
+        """Learn that the program's own code has raised an exception."""
+
+
+@final
+class Requests:
+    """The open steps, waits and timers of a run, and its unread signals.
+
+    Attributes:
+        timers: The open timers.
+        first_seed: The seed of the run's start, which is in the keys of its steps.
+        restart_seed: That of the latest restart, if any; it is in the keys of new steps instead.
+        draw_seed: That of the start, and from each restart's event on, that of the restart.
+    """
+
+    def __init__(
+        self, run: RequestOwner, recorder: Recorder, values: Values, carrier: Carrier | None
+    ) -> None:
+        self.timers: Final = RunTimers()
+        self.first_seed: str = ""
+        self.restart_seed: str = ""
+        self.draw_seed: str = ""
+        self._run = run
+        self._recorder = recorder
+        self._values = values
+        self._carrier = carrier
+        self._open: dict[str, _Open] = {}  # by position
+        self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
+        self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
+        self._unread: dict[str, deque[Event]] = {}  # by the name of the signal
+        self._new_steps: dict[str, Step] = {}
+        self._cancelled_steps: list[str] = []
+
+    # ------------------------------------------------------------ what is open
+
+    def take_steps(self) -> list[Step]:
+        """Return the open steps that were not taken before."""
+        steps = list(self._new_steps.values())
+        self._new_steps.clear()
+        return steps
+
+    def take_cancelled(self) -> list[str]:
+        """Return the positions of the taken steps that the program no longer waits for."""
+        cancelled = self._cancelled_steps
+        self._cancelled_steps = []
+        return cancelled
+
+    @property
+    def has_new_steps(self) -> bool:
+        """Whether there are steps to take."""
+        return bool(self._new_steps)
+
+    def is_open_step(self, position: str) -> bool:
+        """Tell whether the program waits for a step at this position."""
+        return position in self._open and self._open[position].entry.kind == "step"
+
+    def operations(self) -> list[Any]:
+        """List the operations of the open steps and waits."""
+        return [each.request.operation for each in self._open.values()]
+
+    def unread_signals(self) -> list[Event]:
+        """Return the signals that the program has not received, the oldest first."""
+        return sorted(chain.from_iterable(self._unread.values()))
+
+    def waits(self) -> list[Wait]:
+        """Say what the program waits for; at most 20 things."""
+        entries = (each.entry for each in self._open.values())
+        waits = (Wait(entry.position, entry.kind, entry.text) for entry in entries)
+        return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
+
+    def text_at(self, position: str) -> str:
+        """Return the text of what is open, or was cancelled in this reaction."""
+        if position in self._open:
+            return self._open[position].entry.text
+        return self._closed_texts.get(position, "sleep")
+
+    def forget_cancelled(self) -> None:
+        """Begin the next reaction."""
+        self._closed_texts.clear()
+
+    # ------------------------------------------------------------ what events bring
+
+    def settle(self, position: str, outcome: Exit[Any, Any]) -> None:
+        """Let the program continue with the outcome of an open step."""
+        self._new_steps.pop(position, None)
+        self._open.pop(position).request.settle(outcome)
+
+    def add_signal(self, signal: Event) -> None:
+        """Give a signal to the wait that has waited longest, or keep it for the next one."""
+        self._unread.setdefault(signal.key, deque()).append(signal)
+        self._deliver(signal.key)
+
+    def _deliver(self, name: str) -> None:
+        if name not in self._unread or name not in self._waiters:
+            return
+        signal = self._unread[name][0]
+        try:
+            value = self._values.loads(signal.body)
+        except Undecodable as error:  # in a fiber, it would become a defect of the program
+            self._run.refuse(str(error))
+            return
+        self._unread[name].popleft()
+        if not self._unread[name]:
+            del self._unread[name]
+        position = next(iter(self._waiters[name]))
+        self._recorder.found.received[position] = signal.number
+        self._close_wait(position, name).answer(value)
+
+    # ------------------------------------------------------------ what the program begins
+
+    def admit(self, request: Request) -> None:
+        """Take a request of the program: answer it, or let it wait for an event."""
+        operation = request.operation
+        kind = class_of(operation)
+        branch = cast("NumberedBranch", request.branch)
+        if kind in STEPS:
+            self._begin_step(request, branch)
+        elif kind is operations.Sleep:
+            self._begin_sleep(request, branch)
+        elif kind is operations.Signal:
+            self._begin_wait(request, branch)
+        elif kind is operations.Patched:
+            request.answer(self._recorder.patched(operation.name))
+        elif kind is operations.Now:
+            request.answer(datetime.fromtimestamp(self._run.event.at, UTC))
+        elif kind is operations.Random:
+            request.answer((self._draw(branch, positions.RANDOM) >> 75) / 2**53)
+        elif kind is operations.Uuid:
+            request.answer(UUID(int=self._draw(branch, positions.UUID), version=4))
+        elif kind is operations.Log:
+            if not self._run.is_quiet():
+                log_line(operation, self._run)
+            request.answer()
+        elif kind is sources.Open and isinstance(operation.source.origin, Reversible):
+            # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
+            request.answer(sources.Known(operation.source.origin))
+        elif kind is sources.Wait and _reads_known_items(operation):
+            request.answer(operation.function())
+        else:
+            request.die(NoInterpreter(request.describe(), "a durable run", _INSTEAD))
+
+    def _draw(self, branch: NumberedBranch, mark: str) -> int:
+        return int.from_bytes(self.digest_of_seed(branch.take_marked(mark)))
+
+    def digest_of_seed(self, purpose: str) -> bytes:
+        """Return 16 bytes that depend only on the seed and the *purpose*."""
+        return blake2b(f"{self.draw_seed}/{purpose}".encode(), digest_size=16).digest()
+
+    def _numbered(self, branch: NumberedBranch, kind: EntryKind, name: str, **more: Any) -> Entry:
+        """Make the entry for the next position of a branch."""
+        call = branch.take_call()
+        digest = "" if call is None else self._values.digest(call)
+        return Entry(branch.take_position(), kind, name, branch=digest, **more)
+
+    def _begin_step(self, request: Request, branch: NumberedBranch) -> None:
+        operation = request.operation
+        identity = STEPS[class_of(operation)](operation, self._values)
+        try:
+            digest = self._values.strict_digest(identity.arguments)
+        except Unencodable as error:
+            way_out = "a durable step needs a named function, and values as its arguments"
+            request.die(Unencodable(request.describe(), f"{way_out}: {error.reason}"))
+            return
+
+        def described(entry: Entry) -> Entry:
+            arguments = shown_arguments(operation)
+            seed = self.restart_seed[:_KEY_SEED]
+            return entry._replace(text=request.describe(), arguments=arguments, seed=seed)
+
+        entry = self._numbered(branch, "step", identity.name, digest=digest)
+        entry = self._recorder.begin(entry, described)
+        position = entry.position
+        key = f"{self._run.run}/{entry.seed or self.first_seed[:_KEY_SEED]}/{position}"
+        trace = {} if self._carrier is None else self._carrier.headers()
+        self._open[position] = _Open(request, entry)
+        self._new_steps[position] = Step(position, key, operation, entry.text, trace)
+        request.began = identity.name, self._run.event.at
+        request.is_interruptible = class_of(operation) is not Tell
+        request.on_withdraw = partial(self._cancel_step, position)
+
+    def _cancel_step(self, position: str) -> None:
+        self._note_cancelled(self._open.pop(position).entry)
+        if self._new_steps.pop(position, None) is None:
+            self._cancelled_steps.append(position)
+
+    def _note_cancelled(self, entry: Entry) -> None:
+        self._closed_texts[entry.position] = entry.text
+        self._recorder.cancel(entry.position)
+
+    def _begin_sleep(self, request: Request, branch: NumberedBranch) -> None:
+        sleep: operations.Sleep = request.operation
+        if sleep.is_pause:
+            position = branch.take_marked(positions.PAUSE)
+            if self._recorder.has_skipped(position, branch.next_position):
+                request.answer()
+                return
+            entry = Entry(position, "pause", "pause", text=f"pause {sleep.seconds:g} s")
+        else:
+            entry = self._numbered(branch, "sleep", "sleep", text=request.describe())
+        position = self._recorder.begin(entry).position
+        due = self._run.event.at + sleep.seconds
+        timer = RunTimer(position, position, sleep.seconds, due, False, request.answer, self.timers)  # noqa: FBT003
+        self.timers.add(timer)
+
+        def cancel() -> None:
+            timer.cancel()
+            self._note_cancelled(entry)
+
+        request.began = timer.text, self._run.event.at
+        request.on_withdraw = cancel
+
+    def _begin_wait(self, request: Request, branch: NumberedBranch) -> None:
+        name: str = request.operation.name
+        entry = self._numbered(branch, "signal", f"signal {name}", text=request.describe())
+        position = self._recorder.begin(entry).position
+        self._open[position] = _Open(request, entry)
+        self._waiters.setdefault(name, {})[position] = None
+
+        def cancel() -> None:
+            self._close_wait(position, name)
+            self._note_cancelled(entry)
+
+        request.began = entry.name, self._run.event.at
+        request.on_withdraw = cancel
+        self._deliver(name)
+
+    def _close_wait(self, position: str, name: str) -> Request:
+        del self._waiters[name][position]
+        if not self._waiters[name]:
+            del self._waiters[name]
+        return self._open.pop(position).request
+
+    # ------------------------------------------------------------ what its branches report
+
+    def begin_branches(
+        self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
+    ) -> Entry:
+        """Begin a group or a fork."""
+        entry = self._numbered(branch, kind, name, text=name, concurrency=concurrency)
+        return self._recorder.begin(entry)
+
+    def begin_timeout(
+        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
+    ) -> RunTimer:
+        """Begin a timeout."""
+        key = branch.take_marked(positions.TIMEOUT)
+        due = self._run.event.at + seconds
+        timer = RunTimer(key, branch.next_position, seconds, due, True, expire, self.timers)  # noqa: FBT003
+        self.timers.add(timer)
+        return timer
+
+    def raised(self, error: BaseException) -> None:
+        """Learn that the program's own code has raised an exception."""
+        self._run.raised(error)
+
+    def never_started(self, program: Program[Any, Any, Any]) -> None:
+        """Warn of a fork that was interrupted before its first turn."""
+        if not self._run.is_quiet():
+            text = "the run %s has interrupted the fork %s before it started; join it first"
+            LOG.warning(text, quoted(self._run.run), name_of(program))
+
+
+def _reads_known_items(wait: Any) -> bool:
+    return type(getattr(wait.function, "__self__", None)) is sources.Known

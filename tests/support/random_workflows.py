@@ -1,0 +1,245 @@
+"""Random workflows as data, the programs that they stand for, and random edits of them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from dataclasses import dataclass, replace
+from itertools import count
+from typing import TYPE_CHECKING, Any
+
+from hypothesis import strategies as st
+
+from effactor import (
+    Do,
+    Program,
+    Succeeded,
+    free_call,
+    free_log,
+    free_signal,
+    free_sleep,
+    gather,
+    program,
+    race,
+)
+from effactor.programs import step_key
+from effactor.schedules import recurs, spaced
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+NEVER = 1e7  # seconds that no workflow takes
+SIGNAL = "go"
+
+
+@dataclass(frozen=True)
+class Node:
+    """A part of a workflow. `Outside.program` says what each kind means."""
+
+    kind: str
+    label: str = ""
+    seconds: float = 1
+    concurrency: int | None = None
+    parts: tuple[Node, ...] = ()
+
+
+class Outside:
+    """The world of one run: a provider that acts once for each key."""
+
+    def __init__(self) -> None:
+        self.effects: list[str] = []
+        self.calls = 0
+        self._keys: set[str] = set()
+        self._attempts: Counter[str] = Counter()
+        self._fails: dict[str, bool] = {}
+
+    def note(self, label: str, given: str) -> str:
+        self.calls += 1
+        key = step_key()
+        if key not in self._keys:
+            self._keys.add(key)
+            self.effects.append(f"{label}({given})")
+        return f"{label}:{len(given)}"
+
+    async def act(self, label: str, given: str, seconds: float) -> str:
+        """Have the effect at the start, so that a repetition with a new key shows."""
+        result = self.note(label, given)
+        await asyncio.sleep(seconds)
+        return result
+
+    def fail_once(self, label: str) -> str:
+        self.calls += 1
+        key = step_key()
+        if key not in self._fails:
+            self._fails[key] = not self._attempts[label]
+            self._attempts[label] += 1
+        if self._fails[key]:
+            raise ConnectionError(label)
+        return label
+
+    def program(self, node: Node) -> Program[str, Any]:
+        """Return the whole program, which never fails."""
+        return self._caught(node, "")
+
+    def _caught(self, node: Node, given: str) -> Program[str, Any]:
+        def text(outcome: Any) -> str:
+            return outcome.value if isinstance(outcome, Succeeded) else type(outcome).__name__
+
+        return _run(self, node, given).exit().map(text)
+
+    def part(self, node: Node, given: str) -> Do[str, Any]:
+        """Run a node. It gets the result of the one before it, and returns its own."""
+        parts = node.parts
+        match node.kind:
+            case "step":
+                return (yield from free_call(self.act, node.label, given, node.seconds))
+            case "def step":
+                return (yield from free_call(self.note, node.label, given))
+            case "retry":
+                flaky = free_call(self.fail_once, node.label).refine(ConnectionError)
+                return (yield from flaky.retry(spaced(node.seconds) & recurs(2)))
+            case "sleep":
+                yield from free_sleep(node.seconds)
+            case "signal":
+                yield from free_signal(SIGNAL)
+            case "expired wait":
+                yield from free_signal("never").timeout(node.seconds).attempt()
+            case "log":
+                yield from free_log("debug", node.label)
+            case "raise":
+                raise KeyError(node.label)
+            case "sequence":
+                for part in parts:
+                    given = yield from _run(self, part, given)
+            case "gather":
+                branches = [self._caught(part, given) for part in parts]
+                return ",".join((yield from gather(branches, concurrency=node.concurrency)))
+            case "fork":
+                fiber = yield from self._caught(parts[0], given).fork()
+                return (yield from self._caught(parts[1], given)) + (yield from fiber.join())
+            case "saga":
+                try:
+                    return (yield from _run(self, parts[0], given))
+                except Exception:
+                    return (yield from _run(self, parts[1], given))
+            case "ensure":
+                return (yield from _run(self, parts[0], given).ensure(self._caught(parts[1], "")))
+            case "timeout":
+                return (yield from _run(self, parts[0], given).timeout(node.seconds))
+            case "race":
+                return (yield from race(*(_run(self, part, given) for part in parts)))
+            case _:
+                raise AssertionError(node.kind)
+        return given
+
+
+@program
+def _run(outside: Outside, node: Node, given: str) -> Do[str, Any]:
+    return (yield from outside.part(node, given))
+
+
+_SECONDS = st.sampled_from([1, 2, 3, 5])
+_LEAVES = ["step", "step", "def step", "retry", "sleep", "expired wait", "log", "raise"]
+
+
+def _trees(leaves: list[str], pairs: list[str], timeouts: st.SearchStrategy[float]) -> Any:
+    def composed(nodes: st.SearchStrategy[Node]) -> st.SearchStrategy[Node]:
+        several = st.lists(nodes, min_size=2, max_size=4).map(tuple)
+        limits = st.sampled_from([None, None, 1, 2])
+        return st.one_of(
+            st.builds(Node, st.just("sequence"), parts=several),
+            st.builds(Node, st.just("gather"), concurrency=limits, parts=several),
+            st.builds(Node, st.sampled_from(pairs), parts=st.tuples(nodes, nodes)),
+            st.builds(Node, st.just("timeout"), seconds=timeouts, parts=st.tuples(nodes)),
+        )
+
+    leaf = st.builds(Node, st.sampled_from(leaves), seconds=_SECONDS)
+    nodes = st.lists(st.recursive(leaf, composed, max_leaves=6), min_size=2, max_size=4)
+    return nodes.map(lambda parts: _labelled(Node("sequence", parts=tuple(parts)), count()))
+
+
+def _labelled(node: Node, numbers: Iterator[int]) -> Node:
+    parts = tuple(_labelled(part, numbers) for part in node.parts)
+    return replace(node, label=f"n{next(numbers)}", parts=parts)
+
+
+def steady_workflows() -> st.SearchStrategy[Node]:
+    """Workflows whose results and effects do not depend on how long anything takes."""
+    trees: st.SearchStrategy[Node] = _trees(
+        [*_LEAVES, "signal"], ["fork", "saga", "ensure"], st.just(NEVER)
+    )
+    return trees
+
+
+def racing_workflows() -> st.SearchStrategy[Node]:
+    """Workflows with races and timeouts that fire. No two branches act at the same moment."""
+
+    def untied(node: Node, numbers: Iterator[int]) -> Node:
+        def jitter() -> float:
+            return (next(numbers) ** 0.5 * 0.731) % 1
+
+        parts = tuple(untied(part, numbers) for part in node.parts)
+        if node.kind in {"gather", "fork", "race"}:
+            pauses = [Node("sleep", seconds=0.1 + jitter()) for _ in parts]
+            parts = tuple(Node("sequence", parts=pair) for pair in zip(pauses, parts, strict=True))
+        return replace(node, seconds=node.seconds + jitter(), parts=parts)
+
+    trees: st.SearchStrategy[Node] = _trees(_LEAVES, ["fork", "saga", "ensure", "race"], _SECONDS)
+    primes = [n for n in range(2, 2000) if all(n % divisor for divisor in range(2, min(n, 45)))]
+    return trees.map(lambda tree: untied(tree, iter(primes)))
+
+
+# ------------------------------------------------------------ edits
+
+TUNINGS = ["length", "add timeout", "remove timeout", "concurrency", "log"]
+CHANGES = ["insert", "remove", "swap", "relabel", "kind", "raise"]
+
+
+def _paths(node: Node) -> Iterator[tuple[int, ...]]:
+    yield ()
+    for index, part in enumerate(node.parts):
+        yield from ((index, *path) for path in _paths(part))
+
+
+def _changed(node: Node, edit: str) -> Node:
+    is_timeout = node.kind == "timeout"
+    match edit:
+        case "length" if node.kind in {"sleep", "retry", "expired wait"}:
+            return replace(node, seconds=node.seconds * 7 % 4 + 0.5)
+        case "add timeout":
+            return Node("timeout", seconds=NEVER, parts=(node,))
+        case "remove timeout" if is_timeout:
+            return node.parts[0]
+        case "concurrency":
+            return replace(node, concurrency=None if node.concurrency else 1)
+        case "log":
+            return Node("sequence", parts=(Node("log"), node))
+        case "insert":
+            return Node("sequence", parts=(Node("step", "inserted"), node))
+        case "raise":
+            return Node("sequence", parts=(node, Node("raise")))
+        case "remove":
+            return Node("log")
+        case "swap":
+            return replace(node, parts=node.parts[::-1])
+        case "relabel":
+            return replace(node, label="renamed")
+        case "kind":
+            other = {"sequence": "gather", "gather": "sequence", "saga": "ensure", "step": "sleep"}
+            return replace(node, kind=other.get(node.kind, node.kind))
+        case _:
+            return node
+
+
+def _edited_at(node: Node, path: tuple[int, ...], edit: str) -> Node:
+    if not path:
+        return _changed(node, edit)
+    parts = list(node.parts)
+    parts[path[0]] = _edited_at(parts[path[0]], path[1:], edit)
+    return replace(node, parts=tuple(parts))
+
+
+def edits_of(workflow: Node, edits: list[str]) -> st.SearchStrategy[Node]:
+    """Apply one of these edits somewhere; one that changes the workflow, if there is one."""
+    edited = [_edited_at(workflow, path, edit) for edit in edits for path in _paths(workflow)]
+    return st.sampled_from([each for each in edited if each != workflow])
