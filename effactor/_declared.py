@@ -58,7 +58,7 @@ def declared_fields(cls: Any) -> tuple[DeclaredField, ...] | None:
 
 def _of_dataclass(cls: Any) -> tuple[DeclaredField, ...]:
     # In a dataclass of pydantic, the default may be a `Field(...)`, which pydantic has read.
-    of_pydantic = vars(cls).get("__pydantic_fields__", {})
+    of_pydantic = cls.__dict__.get("__pydantic_fields__", {})
     found: list[DeclaredField] = []
     for each in dataclasses.fields(cls):
         if each.name in of_pydantic:

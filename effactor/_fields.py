@@ -18,7 +18,7 @@ _ABSENT = object()
 
 
 @lru_cache(maxsize=1024)
-def names_of(cls: type[Any]) -> tuple[str, ...] | None:
+def names_of(cls: Any) -> tuple[str, ...] | None:
     """List the fields of a class's instances that take part in equality.
 
     Returns:

@@ -17,7 +17,7 @@ import asyncpg  # type: ignore[import-untyped]  # pyright: ignore[reportMissingT
 import httpx
 import pydantic
 import pytest
-from pydantic_core import PydanticCustomError
+from pydantic_core import PydanticCustomError, PydanticSerializationError
 from typing_extensions import override
 
 from effactor import errors
@@ -74,6 +74,7 @@ def again(value: object) -> Any:
         FileNotFoundError(2, "No such file", "a.txt"),
         UnicodeDecodeError("utf-8", b"\xff", 0, 1, "bad"),
         json.JSONDecodeError("bad", "{", 1),
+        PydanticSerializationError("no JSON"),
         struct.error("short"),
         sqlite3.IntegrityError("twice"),
         asyncpg.UniqueViolationError("twice"),

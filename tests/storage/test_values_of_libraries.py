@@ -25,7 +25,7 @@ from typing_extensions import override
 from effactor import ActorSystem
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec
-from effactor_interpreters.storage.values import Values, shown
+from effactor_interpreters.storage.values import Values, is_same_digest, shown
 
 VALUES = Values()
 
@@ -271,6 +271,27 @@ def test_a_changed_default_does_not_change_a_stored_value(
     old = release(library, Currency.EUR)
     text = deploy(old, monkeypatch).dumps(old(balance=5))
     assert deploy(release(library, Currency.USD), monkeypatch).loads(text).currency is Currency.EUR
+
+
+def digest_in(default: object = None, **fields: object) -> str:
+    return VALUES.strict_digest([release("dataclasses", default)(balance=5, **fields)])
+
+
+@pytest.mark.parametrize(
+    ("stored", "found", "is_same"),
+    [
+        (digest_in(), digest_in("EUR"), True),
+        (digest_in("EUR"), digest_in(), True),
+        (digest_in("EUR"), digest_in("USD", currency="EUR"), True),
+        (digest_in("EUR"), digest_in("USD"), False),
+        (digest_in(), digest_in("EUR", currency="USD"), False),
+    ],
+    ids=["added", "rolled back", "kept its value", "took a new default", "added and set"],
+)
+def test_a_strict_digest_follows_the_value_of_a_field_and_not_its_default(
+    stored: str, found: str, is_same: bool
+) -> None:
+    assert is_same_digest(stored, found) == is_same
 
 
 @dataclasses.dataclass

@@ -24,6 +24,7 @@ import sys
 from collections import deque
 from functools import lru_cache, partial
 from types import (
+    BuiltinMethodType,
     FunctionType,
     MappingProxyType,
     MethodDescriptorType,
@@ -47,7 +48,13 @@ _EFFACTOR: Final = frozenset({"effactor", "effactor_interpreters"})
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _ABSENT: Final = object()
 _OPEN: Final = (FunctionType, dict)  # shared objects that are searched like global variables
-_METHOD_KINDS: Final = (FunctionType, staticmethod, classmethod, MethodDescriptorType, type(len))
+_METHOD_KINDS: Final = (
+    FunctionType,
+    staticmethod,
+    classmethod,
+    MethodDescriptorType,
+    BuiltinMethodType,
+)
 
 
 class _Mention(NamedTuple):
@@ -126,7 +133,7 @@ class Catalog:
                 if name is not None:
                     self._add(name, target)
             if cls is Topic:
-                self._add(f"topic {target.name}", target)
+                self._add(f"topic {mention.target.name}", target)
         if id(target) not in self._searched:
             self._searched[id(target)] = target
             self._pending += self._inside(target, mention.path)
@@ -227,7 +234,7 @@ def _identity(value: Any) -> object:
     """Return what is equal for the same object. Each access makes a new bound method."""
     if type(value) is MethodType:
         return id(value.__self__), id(value.__func__)
-    if type(value) is type(len):
+    if type(value) is BuiltinMethodType:
         return id(value.__self__), value.__name__
     return id(value)
 
@@ -252,12 +259,13 @@ def _importable(module: str) -> str:
 
 def _defined_name(value: Any) -> str | None:
     """Return the name under which a function or class is defined, if it is still found there."""
-    if type(value) is not FunctionType and not issubclass(type(value), type):
+    if not issubclass(class_of(value), FunctionType | type):
         return None
     found: object = sys.modules.get(value.__module__)
     for part in value.__qualname__.split("."):
         found = _member(found, part)
-    return f"{module_of(value)}:{value.__qualname__}" if found is value else None
+    name = f"{module_of(value)}:{value.__qualname__}"
+    return name if found is value else None
 
 
 def _member(scope: Any, name: str) -> object:

@@ -28,8 +28,9 @@ or that it belongs to a field which this release ignores).
 
 from __future__ import annotations
 
+from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.values import Values
 from effactor_interpreters.storage.values.vocabulary import Extension
 
-__all__ = ["Extension", "Values", "shown"]
+__all__ = ["Extension", "Values", "is_same_digest", "shown"]

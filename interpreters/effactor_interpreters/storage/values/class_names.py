@@ -45,12 +45,12 @@ class ClassNames:
         self._found: dict[str, type[Any]] = {}
         self._names: WeakKeyDictionary[type[Any], str | None] = WeakKeyDictionary()
 
-    def short_name(self, cls: type[Any]) -> str:
+    def short_name(self, cls: Any) -> str:
         """Return the name of a class in digests: without its module, and as before any rename."""
         cls = origin_of(cls)
-        return self._first_names.get(cls) or cls.__name__
+        return self._first_names.get(cls) or str(cls.__name__)
 
-    def stored_name(self, cls: type[Any]) -> str | None:
+    def stored_name(self, cls: Any) -> str | None:
         """Return a name under which the class is found again; None if it has none."""
         cls = origin_of(cls)
         if cls in self._names:
@@ -64,7 +64,7 @@ class ClassNames:
             self._names[cls] = name
         return name
 
-    def find(self, name: str) -> type[Any]:
+    def find(self, name: str) -> Any:
         """Return the class of a name, or raise `MissingClass`."""
         cls = self._found.get(name) or self._look_up(name)
         if cls is None:
@@ -88,7 +88,7 @@ class ClassNames:
 @lru_cache(maxsize=1024)
 def origin_of(cls: Any) -> Any:
     """Return the class that is stored for one that was derived: `Page` for `Page[int]`."""
-    attributes = vars(cls)
+    attributes = cls.__dict__
     generic = attributes.get("__pydantic_generic_metadata__", {})
     return generic.get("origin") or attributes.get("__stored_as__", cls)
 

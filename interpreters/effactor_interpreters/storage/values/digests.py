@@ -2,7 +2,11 @@
 
 Equal values have the same text in all processes. It leaves out modules, the order of dicts and
 sets, and fields that have their constant default or take no part in equality. So a class may move,
-and may get a field with a default. The price: a digest does not notice that a default has changed.
+and may get a field with a default.
+
+That alone would take a value whose default has changed for the old one, and a stored value that had
+the old default for another. So a strict digest that leaves fields out has two more parts, which
+`is_same_digest` compares: a digest with these fields, and one of their names.
 """
 
 from __future__ import annotations
@@ -11,8 +15,9 @@ import inspect
 from collections import Counter, defaultdict
 from enum import Enum
 from functools import lru_cache, partial
-from types import BuiltinMethodType, FunctionType, GenericAlias, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, final
+from hashlib import blake2b
+from types import BuiltinMethodType, GenericAlias, MethodType, ModuleType
+from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._declared import NO_DEFAULT, declared_fields
 from effactor._fields import fields
@@ -42,10 +47,13 @@ class Digester:
 
     Attributes:
         uncovered: The parts whose contents the text lacks, such as "a lambda".
+        defaulted: The fields that were left out for their defaults, such as "Order.note".
     """
 
-    def __init__(self, vocabulary: Vocabulary) -> None:
+    def __init__(self, vocabulary: Vocabulary, *, keeps_defaults: bool = False) -> None:
         self.uncovered: list[str] = []
+        self.defaulted: set[str] = set()
+        self._keeps_defaults = keeps_defaults
         self._vocabulary = vocabulary
         self._shared_names = vocabulary.shared.names_by_id
         self._name = vocabulary.classes.short_name
@@ -127,8 +135,12 @@ class Digester:
     def _with_fields(self, value: object, found: list[tuple[str, object]]) -> str:
         cls = class_of(value)
         written = {f"{name}={self._field(value, name, content)}" for name, content in found}
-        written -= _default_texts(self._vocabulary, cls)
-        return f"{self._name(cls)}({','.join(sorted(written))})"
+        class_name = self._name(cls)
+        if not self._keeps_defaults:
+            for default in written & _default_texts(self._vocabulary, cls):
+                written.remove(default)
+                self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
+        return f"{class_name}({','.join(sorted(written))})"
 
     def _field(self, owner: object, name: str, content: object) -> str:
         count = len(self.uncovered)
@@ -176,7 +188,7 @@ class Digester:
             return self._opaque(value)
         if value.__name__ == "<lambda>":
             self.uncovered.append("a lambda")
-        elif cls is FunctionType and value.__closure__ and "<locals>" in value.__qualname__:
+        elif getattr(value, "__closure__", None) and "<locals>" in value.__qualname__:
             self.uncovered.append(f"the closure {value.__name__}")
         return f"{value.__name__}()"
 
@@ -188,3 +200,35 @@ def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
         return frozenset()
     defaults = constant_defaults(cls).items()
     return frozenset(f"{name}={Digester(vocabulary).text(each)}" for name, each in defaults)
+
+
+def hashed(text: str) -> str:
+    """Return 16 hexadecimal digits."""
+    return blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()
+
+
+class StrictDigest(NamedTuple):
+    """The parts of a strict digest. Its text joins them by colons, or has only the first."""
+
+    without_defaults: str
+    with_defaults: str
+    defaulted_names: str
+
+    @staticmethod
+    def parse(text: str) -> StrictDigest:
+        """Take the text apart."""
+        first, _, rest = text.partition(":")
+        second, _, third = rest.partition(":")
+        return StrictDigest(first, second or first, third)
+
+
+def is_same_digest(stored: str, found: str) -> bool:
+    """Return whether two strict digests are of the same value, perhaps under two releases."""
+    if stored == found:
+        return True
+    old = StrictDigest.parse(stored)
+    new = StrictDigest.parse(found)
+    if old.with_defaults == new.with_defaults:  # only a default has changed, not the value
+        return True
+    has_other_fields = old.defaulted_names != new.defaulted_names
+    return has_other_fields and old.without_defaults == new.without_defaults

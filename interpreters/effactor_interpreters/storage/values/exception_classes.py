@@ -92,7 +92,7 @@ def with_stored_attributes(cls: type[BaseException]) -> Any:
     return _subclass(Unannounced, cls)
 
 
-def _subclass(first_base: type[Any], cls: type[BaseException]) -> Any:
+def _subclass(first_base: type[Any], cls: Any) -> Any:
     body = {
         "__module__": cls.__module__,
         "__qualname__": cls.__qualname__,
@@ -103,12 +103,15 @@ def _subclass(first_base: type[Any], cls: type[BaseException]) -> Any:
     return type.__new__(class_of(cls), cls.__name__, (first_base, cls), body)
 
 
-def allocated(cls: Any, *arguments: object) -> BaseException:
+def allocated(cls: Any, arguments: list[object]) -> BaseException:
     """Make an exception without attributes, by no code that is written in Python."""
     allocator = native_base(cls)
     while not has_native_allocator(allocator):
         allocator = allocator.__base__
-    made: BaseException = allocator.__new__(cls, *arguments)
+    # Exceptions that are written in Rust, as those of pydantic are, take their texts only here.
+    takes_texts = allocator.__module__ != "builtins" and all(type(it) is str for it in arguments)
+    needs_arguments = takes_texts or allocator is BaseExceptionGroup
+    made: BaseException = allocator.__new__(cls, *(arguments if needs_arguments else ()))
     return made
 
 
@@ -118,7 +121,10 @@ def read_only_slots(cls: Any) -> frozenset[str]:
     layout = layout_of(cls)
     if layout is None or issubclass(cls, BaseExceptionGroup):
         return frozenset()
-    probe = allocated(cls)
+    try:
+        probe = allocated(cls, [])
+    except TypeError:  # it needs its text
+        return frozenset()
     found: set[str] = set()
     for name, slot in layout.slots.items():
         try:

@@ -72,7 +72,7 @@ class ExceptionWriter:
 
     def write(self) -> dict[str, object]:
         """Return the exception as JSON data."""
-        cls = origin_of(type(self._error))
+        cls = origin_of(class_of(self._error))
         classes = self._writer.vocabulary.classes
         name = classes.stored_name(cls)
         omitted_before = self._writer.omitted_count
@@ -267,10 +267,9 @@ def _with_arguments(cls: Any, state: dict[str, object], reader: ValueReader) -> 
         members = reader.read_list(expect_list(state["!exceptions"]))
         message = expect(reader.read(state["!message"]), str)
         arguments = [message, [_checked_exception(each) for each in members]]
-        error = exception_classes.allocated(cls, *arguments)
     else:
         arguments = reader.read_list(expect_list(state["!args"]))
-        error = exception_classes.allocated(cls)
+    error = exception_classes.allocated(cls, arguments)
     BaseException.__init__(error, *arguments)
     return error
 

@@ -17,7 +17,7 @@ from fractions import Fraction
 from functools import partial
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -38,7 +38,8 @@ if TYPE_CHECKING:
     Read = Callable[[object, ValueReader], object]
 
 
-class Form(NamedTuple):
+@dataclasses.dataclass(frozen=True, slots=True)
+class Form:
     """The encoding of one type."""
 
     tag: str

@@ -12,6 +12,8 @@ from functools import cached_property, lru_cache
 from types import FunctionType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from typing_extensions import override
+
 from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._quoting import class_of, names_in_repr
 from effactor_interpreters.storage.values.forms import FORMS
@@ -217,6 +219,7 @@ class Unannounced:
 
     __slots__ = ()
 
+    @override
     def __init_subclass__(cls) -> None:
         """Do not register the class, and do not demand arguments."""
 

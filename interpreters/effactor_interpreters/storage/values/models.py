@@ -32,14 +32,14 @@ _SECRET_BASES: Final = {"SecretStr": str, "SecretBytes": bytes, "Secret": object
 
 
 @lru_cache(maxsize=1024)
-def _bases_in_pydantic(cls: type[Any]) -> dict[str, Any]:
+def _bases_in_pydantic(cls: Any) -> dict[str, Any]:
     packages = {"pydantic", "pydantic_core"}
     return {
         base.__name__: base for base in cls.__mro__ if base.__module__.partition(".")[0] in packages
     }
 
 
-def is_wrapper(cls: type[Any]) -> bool:
+def is_wrapper(cls: Any) -> bool:
     """Return whether a class is one of pydantic's URLs or secrets, which hold one value."""
     return not _bases_in_pydantic(cls).keys().isdisjoint({*_URL_BASES, *_SECRET_BASES})
 
@@ -53,7 +53,7 @@ def content_of(value: Any) -> object:
     return value.get_secret_value() if is_secret else str(value)
 
 
-def wrapper_of(cls: type[Any], content: object) -> object:
+def wrapper_of(cls: Any, content: object) -> object:
     """Make a URL or a secret from what `content_of` has returned."""
     for name, base in _bases_in_pydantic(cls).items():
         if name in _SECRET_BASES:
@@ -155,7 +155,7 @@ def _validator(cls: Any, name: str) -> Any:
     return sys.modules["pydantic_core"].SchemaValidator(schema, config)
 
 
-def is_validation_error(cls: type[Any]) -> bool:
+def is_validation_error(cls: Any) -> bool:
     """Return whether a class is pydantic's `ValidationError`, whose state no attribute has."""
     return "ValidationError" in _bases_in_pydantic(cls)
 

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 
-_MODEL_KEYS: Final = ("!set", "!extra", "!private")
+_MODEL_KEYS: Final[tuple[str, ...]] = ("!set", "!extra", "!private")
 
 
 def write_object(value: object, layout: Layout, writer: ValueWriter) -> dict[str, object]:

@@ -15,7 +15,6 @@ from effactor_interpreters.storage.values.objects import member_of, read_object
 from effactor_interpreters.storage.values.refusal import (
     Refusal,
     expect,
-    expect_dict,
     expect_list,
     refusal_of,
 )
@@ -155,14 +154,15 @@ class ValueReader:
             raise Refusal(f"the type {quoted(name)} is not registered; {way_out}")
         return conversions[name]
 
-    def _read_instance(self, name: str, content: object) -> object:
-        if type(content) is dict and "!unnamed" in content:
-            return read_unnamed_exception(name, expect_dict(content), self)  # pyright: ignore[reportUnknownArgumentType]
+    def _read_instance(self, name: str, content: Any) -> object:
+        if class_of(content) is dict and "!unnamed" in content:
+            return read_unnamed_exception(name, content, self)
         cls = self.vocabulary.classes.find(name)
-        if issubclass(cls, Enum):
-            return member_of(cls, expect(self.for_user_code.read(content), str))  # pyright: ignore[reportUnknownArgumentType]
-        state: dict[str, object] = expect(content, dict)  # pyright: ignore[reportUnknownArgumentType, reportUnknownVariableType]
-        if issubclass(cls, BaseException):
+        if Enum in cls.__mro__:
+            return member_of(cls, expect(self.for_user_code.read(content), str))
+        expect(content, dict)
+        state: dict[str, object] = content
+        if BaseException in cls.__mro__:
             return read_exception(cls, state, self)
         layout = layout_of(cls)
         if layout is not None:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import class_of, naming, quoted
 from effactor.errors import HandlerFailed, Undecodable, Unencodable
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor_interpreters.storage.values.class_names import ClassNames
-from effactor_interpreters.storage.values.digests import Digester
+from effactor_interpreters.storage.values.digests import Digester, StrictDigest, hashed
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.omitted import Omission, Omitted
 from effactor_interpreters.storage.values.reading import ValueReader
@@ -126,10 +125,10 @@ class Values:
 
     def digest(self, value: object) -> str:
         """Return 16 hexadecimal digits that equal values share in all processes; never raises."""
-        return _hashed(Digester(self._vocabulary).text(value))
+        return hashed(Digester(self._vocabulary).text(value))
 
     def strict_digest(self, value: object) -> str:
-        """Return the digest, or raise `Unencodable` for a part that it would not cover."""
+        """Return a digest for `is_same_digest`; raise `Unencodable` if it would lack a part."""
         digester = Digester(self._vocabulary)
         text = digester.text(value)
         if digester.uncovered:
@@ -139,7 +138,14 @@ class Values:
                 "functions, name the object in shared=, or register its type with "
                 "ActorSystem(codec=...)",
             )
-        return _hashed(text)
+        if not digester.defaulted:
+            return hashed(text)
+        digest = StrictDigest(
+            without_defaults=hashed(text),
+            with_defaults=hashed(Digester(self._vocabulary, keeps_defaults=True).text(value)),
+            defaulted_names=hashed(" ".join(sorted(digester.defaulted))),
+        )
+        return ":".join(digest)
 
     def unencodable(self, value: object, reason: str) -> Unencodable:
         """Return an error whose text has only the names of shared objects, wherever it is read."""
@@ -171,7 +177,3 @@ def _defect_in(outcome: Exit[Any, Any]) -> object:
     while isinstance(defect, HandlerFailed):
         defect = defect.cause
     return defect
-
-
-def _hashed(text: str) -> str:
-    return blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()
