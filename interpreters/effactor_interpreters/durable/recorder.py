@@ -20,6 +20,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.durable.events import Entry, Event, Reaction
+from effactor_interpreters.storage.values import is_same_digest
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -202,7 +203,8 @@ def _changed(stored: Entry, found: Entry) -> Difference:
 
 
 def _is_same(stored: Entry, found: Entry) -> bool:
-    return stored.digest == found.digest and stored.name == found.name and stored.kind == found.kind
+    has_same_name = stored.name == found.name and stored.kind == found.kind
+    return has_same_name and is_same_digest(stored.digest, found.digest)
 
 
 def _start_of(entry: Entry) -> _Start:
