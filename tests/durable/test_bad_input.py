@@ -65,7 +65,7 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (
         lambda d: d.run(order(object()), id="7"),
         Unencodable,
-        r"^.order\(<.*encoded: argument \[0\] is .*convert the object.* in shared=",
+        r"^.order\(<.*encoded: argument \[0\] is .*cannot be stored.* in shared=",
     ),
     (lambda d: d.run(order(*range(9)), id="7"), TypeError, r"run: order\(0, .*: too many"),
     (lambda d: d.run(order(1), id=7), TypeError, r"id must be a string, got 7; write str"),
@@ -74,8 +74,8 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.cancel("9"), LookupError, "no run with the id '9'"),
     (lambda d: d.status("8"), LookupError, "'8'; start it first"),
     (signal_too_late, LookupError, "'7' has ended"),
-    (lambda d: d.result("8"), LookupError, "no run with the id '8'"),
-    (lambda d: d.restart("8"), LookupError, "no run with the id '8'"),
+    (lambda d: d.result("5"), LookupError, "no run with the id '5'"),
+    (lambda d: d.restart("6"), LookupError, "no run with the id '6'"),
     (lambda d: d.restart("8", at=0), ValueError, "at must be"),
     (lambda d: d.restart("8", at="1"), TypeError, "at must be"),
     (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
@@ -193,7 +193,7 @@ async def test_the_next_owner_waits_but_not_for_ever(
     async with process(main := as_main(free_signal("go")), path=file) as durable:
         await durable.start(main(), id="r")
         with monkeypatch.context() as patch:
-            patch.setattr(sql_engine, "PATIENCE", 0.02)
+            patch.setattr(sql_engine, "LOCK_TIMEOUT", 0.02)
             with pytest.raises(StoreFailed, match="another Durable owns its runs"):
                 await life(pure(1), path=link)
         following = asyncio.ensure_future(life(free_signal("go"), path=file))

@@ -1,9 +1,10 @@
-"""Promise 8: which changes a waiting run survives, and what a stuck run does."""
+"""Which changes a waiting run survives, and what a stuck run does."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from dataclasses import make_dataclass
 from functools import partial
 from typing import Any
@@ -12,22 +13,31 @@ import pytest
 from lives import DAY, Book, Note, as_main, life, outsider, process, simulated, slow
 
 from effactor import (
+    ActorRef,
     ActorSystem,
     Do,
     Program,
+    SendOptions,
+    Succeeded,
     free_ask,
     free_call,
     free_log,
     free_signal,
     free_sleep,
+    free_uuid,
     gather,
     program,
     pure,
+    race,
+    traverse,
     virtual,
+    zip_,
 )
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable
-from effactor.programs import Again
+from effactor.interpreters import Durable, dry_run
+from effactor.programs import Again, free_patched, never, step_key
+from effactor.schedules import exponential, recurs, spaced
+from effactor.topics import free_publish, topic
 
 
 def call(number: int) -> Program[str]:
@@ -38,6 +48,7 @@ def late(number: int, seconds: float) -> Program[Any]:
     return free_call(slow, str(number), seconds).timeout(5).attempt()
 
 
+NEWS = topic("news", str)
 ONE, TWO, REST = call(1), gather([late(2, 1), late(3, 9)]), free_sleep(DAY)
 
 
@@ -45,58 +56,246 @@ def version(one: Any = ONE, two: Any = TWO, rest: Any = REST) -> Any:
     return one.then(two).then(rest).then(pure("done"))
 
 
+def note(**options: Any) -> Program[Any, Any]:
+    return free_ask(virtual(Book, "b"), Note("a"), options=SendOptions(**options))
+
+
 def mail(*fields: Any) -> Program[bool]:
     return free_call(bool, make_dataclass("Mail", ["to", *fields])("ada"))
 
 
-@pytest.mark.parametrize(
-    ("before", "after"),
-    [
-        (version(), version(free_log("info", "x").then(call(1).timeout(5)))),
-        (version(), version().timeout(2 * DAY)),
-        (version(), version(two=gather([late(3, 9), late(2, 1)]))),
-        (version(), version(rest=free_sleep(2 * DAY).then(call(4)))),
-        (version(mail()), version(mail(("cc", str, "")))),
-        (version(), version(free_call(partial(str, 1)))),
-    ],
-    ids=[
-        "log and timeout",
-        "outer timeout",
-        "swapped branches",
-        "steps not reached",
-        "new field",
-        "partial",
-    ],
-)
+def fails(_: object) -> Program[Any]:
+    raise KeyError("setting")
+
+
+@program
+def leg(name: str) -> Do[str]:
+    return name + (yield from call(1))
+
+
+@program
+def helper(seconds: float) -> Do[str]:
+    return (yield from free_call(slow, "a", seconds=seconds))
+
+
+@program
+def saga(setting: str) -> Do[None, Any]:
+    try:
+        yield from free_sleep({"days": DAY}[setting])
+    except KeyError:
+        yield from free_call(slow, "refund", 0)
+        raise
+
+
+def with_uuid(*before: Program[Any]) -> Program[Any]:
+    drawn: Program[Any] = free_uuid().bind(lambda uuid: free_call(str, uuid))
+    for each in before:
+        drawn = each.then(drawn)
+    return drawn
+
+
+def expired(*seconds: float) -> Program[Any]:
+    """Wait for a signal that never comes, inside of timeouts: the innermost is the first."""
+    wait: Program[Any, Any] = free_signal("never")
+    for each in seconds:
+        wait = wait.timeout(each).attempt().tap(lambda _, each=each: call(int(each > 100)))
+    return wait
+
+
+REFUSED = free_call(int, "x").refine(ValueError)
+SLOW, IN_FLIGHT = free_call(slow, "a", 1), free_call(slow, "a", DAY)
+PAIR = [call(1), call(2)]
+
+CONTINUES: dict[str, tuple[Any, Any]] = {
+    "log and timeout": (ONE, free_log("info", "x").then(ONE.timeout(5).named("one"))),
+    "timeout removed": (ONE.timeout(5), ONE),
+    "sleep changed": (free_sleep(1), free_sleep(DAY)),
+    "fired timeout changed": (expired(1), expired(99)),
+    "timeout around a fired one": (expired(1), expired(1).timeout(2 * DAY)),
+    "timeout inside a fired one": (
+        free_signal("never").timeout(1),
+        free_signal("never").timeout(DAY).then(call(5)).timeout(1),
+    ),
+    "outer of two has fired": (expired(500, 1), expired(600, 2)),
+    "backoff changed": (REFUSED.retry(spaced(1) & recurs(2)), REFUSED.retry(spaced(9) & recurs(2))),
+    "backoff added": (REFUSED.retry(2), REFUSED.retry(exponential(1, jitter=1.0) & recurs(2))),
+    "concurrency": (gather([SLOW, SLOW], concurrency=1), gather([SLOW, SLOW])),
+    "gather to zip": (gather(PAIR), zip_(*PAIR)),
+    "helper and keyword": (SLOW, helper(1)),
+    "branch moved into a helper": (gather([SLOW, SLOW]), gather([helper(1), SLOW])),
+    "new field": (mail(), mail(("cc", str, ""))),
+    "partial": (ONE, free_call(partial(str, 1))),
+    "uuid after a used one": (with_uuid(), with_uuid().then(free_uuid())),
+    "uuid before an earlier step": (with_uuid(ONE), with_uuid(ONE, free_uuid())),
+    "patched": (ONE, free_patched("fee").bind(lambda is_new: call(7) if is_new else ONE)),
+}
+
+
+@pytest.mark.parametrize("change", CONTINUES)
 @simulated
-async def test_a_safe_change(before: Any, after: Any) -> None:
+async def test_a_run_continues_after(change: str) -> None:
+    before, after = (version(each.attempt()) for each in CONTINUES[change])
     await life(before, 60)
     async with outsider(as_main(after)) as durable:
         assert await durable.check() == {}
     assert await life(after) == "done"
 
 
-@pytest.mark.parametrize(
-    ("after", "words"),
-    [
-        (version(call(0).then(call(1))), r"event 1 .* is call str\(1\), but .* call str\(0\);"),
-        (version(pure(None)), r"is call str\(1\), but this code waits for timer 5"),
-        (version(call(9)), r"waits for call str\(9\); restore the code"),
-        (call(1), r"event 2 .* is call slow\('2', 1\)"),
-    ],
-    ids=["inserted", "removed", "changed", "ended"],
-)
+STUCK: dict[str, tuple[Any, Any, str]] = {
+    "inserted": (ONE, call(0).then(ONE), r"0 its journal has `call str\(1\)`, .* `call str\(0\)`"),
+    "removed": (ONE, pure(None), r"`call str\(1\)`, but this code begins `gather`"),
+    "changed": (ONE, call(9), r"begins `call str\(9\)`; restore the code, .* free_patched"),
+    "changed in flight": (IN_FLIGHT, free_call(slow, "b", DAY), r"begins `call slow\('b'"),
+    "inserted before a wait": (REST, ONE.then(REST), r"has `sleep 86400 s`, .* `call str\(1\)`"),
+    "exception": (REST, pure(1).bind(fails), "raises KeyError: 'setting'"),
+    "exception in a saga": (saga("days"), saga("typo"), "raises KeyError: 'typo', .*'refund'"),
+    "id of a message": (note(id="a"), note(id="b"), "begins it with other arguments"),
+    "key of an event": (
+        free_publish(NEWS, "a", key="1"),
+        free_publish(NEWS, "a", key="2"),
+        "other arguments",
+    ),
+    "uuid before a used one": (with_uuid(), with_uuid(free_uuid()), "begins `call str"),
+    "fired timeout removed": (expired(1), free_signal("never"), "end of `timeout of 1 s`"),
+    "backoff removed": (REFUSED.retry(spaced(1) & recurs(1)), REFUSED.retry(1), "has `pause 1 s`"),
+    "fewer attempts": (REFUSED.retry(2), REFUSED.retry(1), r"has `call int\('x'\)`"),
+    "branches swapped": (zip_(leg("a"), leg("b")), zip_(leg("b"), leg("a")), "exchanged"),
+    "items swapped": (traverse("ab", lambda _: ONE), traverse("ba", lambda _: ONE), "exchanged"),
+    "branch added": (gather(PAIR), gather([*PAIR, ONE]), "0.2.0 its journal has nothing"),
+    "gather to race": (gather(PAIR), race(*PAIR), "begins `race`"),
+}
+
+
+@pytest.mark.parametrize("change", STUCK)
 @simulated
-async def test_a_change_that_a_run_has_passed_makes_it_stuck(after: Any, words: str) -> None:
+async def test_a_run_is_stuck_after(change: str) -> None:
+    before, after, words = STUCK[change]
     performed: list[str] = []
-    await life(version(), 60)
-    async with outsider(as_main(after)) as durable:
+    await life(version(before.attempt()), 60)
+    changed = version(after.attempt()).ensure(free_call(performed.append, "finalizer"))
+    async with outsider(as_main(changed)) as durable:
         assert list(await durable.check()) == ["r"]
         assert (await durable.status("r")).state == "running"  # a check changes nothing
     with pytest.raises(RunStuck, match=words):
-        await life(after.exit().ensure(free_call(performed.append, "finaliser")))
+        await life(changed)
     assert performed == []
-    assert await life(version()) == "done"
+    assert await life(version(before.attempt())) == "done"
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "stored"),
+    [
+        (ONE.then(never()), ONE, "no end"),
+        (race(IN_FLIGHT, SLOW).then(never()), race(IN_FLIGHT.uninterruptible(), SLOW), "cancelled"),
+        (
+            gather([SLOW, IN_FLIGHT]),
+            gather([SLOW.bind(fails), IN_FLIGHT]).exit().then(never()),
+            "`call slow('a', 86400)`",
+        ),
+    ],
+    ids=["ends", "cancels less", "cancels more"],
+)
+@simulated
+async def test_a_replay_that_begins_the_same_must_also_cancel_the_same_and_not_end(
+    before: Any, after: Any, stored: str
+) -> None:
+    await life(before, 60)
+    with pytest.raises(RunStuck) as stuck:
+        await life(after)
+    assert stuck.value.stored.startswith(stored)
+
+
+@simulated
+async def test_a_signal_does_not_move_to_another_wait() -> None:
+    def waits(first: Program[Any, Any]) -> Program[Any, Any]:
+        return gather([first, free_signal("go")])
+
+    async with process(main := as_main(waits(free_signal("go")))) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        await durable.signal("r", "go")
+        await asyncio.sleep(1)
+    with pytest.raises(RunStuck, match="given the signal of event 1 to this wait"):
+        await life(waits(free_signal("go").timeout(DAY)))
+
+
+@simulated
+async def test_the_object_of_a_method_counts_if_it_is_shared() -> None:
+    euros, dollars = dict[str, int](), dict[str, int]()
+    shared = {"euros": euros, "dollars": dollars}
+    await life(version(free_call(euros.get, "ada")), 60, shared=shared)
+    with pytest.raises(RunStuck, match=r"euros.*dollars"):
+        await life(version(free_call(dollars.get, "ada")), shared=shared)
+
+
+@simulated
+async def test_an_open_timer_has_its_new_length_from_its_old_beginning() -> None:
+    began = time.time()
+    await life(free_sleep(9 * DAY), DAY)
+    await life(free_sleep(2 * DAY))
+    assert time.time() - began == pytest.approx(2 * DAY, abs=1)
+
+
+def asking_twice(answers: list[bool]) -> Program[Any]:
+    ask = free_patched("fee").map(answers.append)
+    return ask.then(free_sleep(10)).then(ask).then(REST)
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+@simulated
+async def test_free_patched_gives_a_run_one_answer_for_ever(is_old: bool) -> None:
+    answers: list[bool] = []
+    if is_old:
+        await life(free_sleep(10).then(REST), 1)
+    await life(asking_twice(answers), 20)
+    await life(asking_twice(answers))
+    assert answers == [not is_old] * 4
+
+
+@simulated
+async def test_free_patched_is_true_at_a_place_that_an_old_run_has_yet_to_reach() -> None:
+    await life(REST, 1)
+    assert await life(REST.then(free_patched("fee"))) is True
+
+
+async def test_free_patched_is_true_without_a_journal(system: ActorSystem) -> None:
+    assert await system.run_free(free_patched("fee")) is True
+
+
+def test_free_patched_is_true_in_a_dry_run() -> None:
+    trace = dry_run(free_patched("fee").bind(lambda is_new: call(int(is_new))))
+    assert "str(1)" in str(trace)
+
+
+@simulated
+async def test_the_outcome_at_which_a_run_gets_stuck_is_kept() -> None:
+    calls: list[str] = []
+    charge = free_call(calls.append, "charge")
+    with pytest.raises(RunStuck, match="its result cannot be stored"):
+        await life(charge.then(pure(object())))
+    assert await life(charge.then(call(1))) == "1"
+    assert calls == ["charge"]
+
+
+@simulated
+async def test_an_outcome_that_cannot_be_stored_is_stuck_until_its_step_is_mended() -> None:
+    keys: list[str] = []
+    receipt: list[object] = [object()]
+
+    def charge() -> object:
+        keys.append(step_key())
+        return receipt[0]
+
+    refunds: list[str] = []
+    body = free_call(charge).exit().ensure(free_call(refunds.append, "refund"))
+    async with process(main := as_main(body)) as durable:
+        for _ in range(2):  # this process does not repeat the effect
+            with pytest.raises(RunStuck, match=r"charge\(\)` has had its effect, .*same key"):
+                await durable.run(main(), id="r")
+    assert refunds == []
+    receipt[0] = "paid"
+    assert await life(body) == Succeeded("paid")
+    assert keys == [keys[0]] * 2
 
 
 def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -> None:
@@ -207,3 +406,26 @@ async def test_a_run_is_stuck_while_the_class_of_its_actor_is_not_among_the_acto
             await durable.run(write(virtual(Book, "b")), id="r")
     async with process(write) as durable:
         assert await durable.run(write(virtual(Book, "b")), id="r") == 1
+
+
+@simulated
+async def test_check_names_a_missing_class_of_an_actor_that_an_open_step_needs() -> None:
+    await life(free_ask(virtual(Book, "b"), Note("a", DAY)), 1)
+    main = as_main(free_ask(ActorRef[Any].at("/virtual/book/b"), Note("a", DAY)))
+    async with ActorSystem() as system:
+        assert "actors=" in (await Durable(system, "shop.db", [main]).check())["r"].reason
+    async with ActorSystem() as system:
+        assert await Durable(system, "shop.db", [main], actors=[Book]).check() == {}
+
+
+@pytest.mark.parametrize("is_in_journal", [False, True])
+@simulated
+async def test_check_names_a_waiting_signal_that_the_code_cannot_read(is_in_journal: bool) -> None:
+    await life(REST, 1)
+    main, client = as_main(REST), object()
+    async with ActorSystem() as system:
+        await Durable(system, "shop.db", [main], shared={"old": client}).signal("r", "s", client)
+    if is_in_journal:
+        await life(REST, 1)
+    async with outsider(main) as durable:
+        assert "a signal that it has not received" in (await durable.check())["r"].reason

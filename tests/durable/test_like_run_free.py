@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -106,7 +107,7 @@ async def test_a_timeout_of_zero_fires_for_a_step_that_waits() -> None:
 @pytest.mark.parametrize(
     "tell",
     [
-        free_tell(BOOK, Note("a", 5)).fork(),
+        free_tell(BOOK, Note("a", 5)).fork().then(pure(None)),
         free_tell(BOOK, Note("a", 5)).then(pure(1)).fork().then(free_sleep(1)),
         race(free_tell(BOOK, Note("a", 5)), free_sleep(1)),
     ],
@@ -124,17 +125,16 @@ async def test_a_run_ends_only_after_its_tell_is_handled(
 
 
 async def test_a_forked_tell_is_sent_although_the_program_ends_at_once(system: ActorSystem) -> None:
-    class Last(Actor[str]):
-        last = ""
+    told: list[str] = []
 
-        def on_receive(self, message: str) -> str:
-            self.last = message or self.last
-            return self.last
+    class Listener(Actor[str]):
+        def on_receive(self, message: str) -> None:
+            told.append(message)
 
-    ref = await system.spawn(Last)
+    ref = await system.spawn(Listener)
     await system.run_free(free_tell(ref, "told").fork().then(pure(None)))
-    await asyncio.sleep(0)
-    assert await ref.ask("") == "told"
+    await system.shutdown()  # which handles all messages
+    assert told == ["told"]
 
 
 def test_a_fork_that_never_starts_is_logged(caplog: pytest.LogCaptureFixture) -> None:
@@ -204,11 +204,12 @@ def buying(forgotten: Callable[[], object]) -> Program[str]:
         lambda: gather([pay(1), pay(2)]),
         lambda: free_ask(BOOK, Note("a")),
         lambda: free_signal("approved"),
-        lambda: list(plain_generator()),
+        lambda: len(list(plain_generator())),
         forgets_to_return,
         unused_variable,
         conditional,
     ],
+    ids=count(),
 )
 @simulated
 async def test_a_discarded_program_makes_the_run_stuck(forgotten: Callable[[], object]) -> None:
