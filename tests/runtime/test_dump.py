@@ -163,7 +163,10 @@ def saga(password: str) -> Do[None, Any]:
 
 def test_a_durable_run_has_its_id_its_lines_and_the_time_since_before_its_resume() -> None:
     async def scenario() -> tuple[str, str]:
-        async with ActorSystem() as system, Durable(system, "shop.db", [saga]) as durable:
+        async with (
+            ActorSystem() as system,
+            Durable(system, "shop.db", [saga], grace_period=0) as durable,
+        ):
             await durable.start(saga("hunter2"), id="order-7")
             await asyncio.sleep(30)
         async with ActorSystem() as system:

@@ -67,7 +67,7 @@ from effactor import (
 from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import RunCancelled
 from effactor.interpreters import Durable, simulate
-from effactor.programs import Again, first_success, step_key
+from effactor.programs import Again, first_success, free_patched, step_key
 from effactor.topics import free_publish, free_publish_gather, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -325,9 +325,26 @@ def other_steps(name: str) -> Do[Any, Any, Any]:
     return [*replies, till.path, (yield from work(None, 9))]
 
 
+def refuse_the_first_seed(first_key: str) -> str:
+    if step_key().split("/")[1] == first_key.split("/")[1]:
+        raise DeclinedError(1)
+    return step_key()
+
+
+@program
+def restarted() -> Do[Any, Any]:
+    is_patched = yield from free_patched("first")
+    before = yield from free_uuid()
+    key = yield from free_call(refuse_the_first_seed, (yield from free_call(step_key)))
+    after = yield from free_uuid()
+    yield from work(None, 9)
+    return [is_patched, key, str(before), str(after)]
+
+
 PROGRAMS: Final[list[Any]] = [
     *(branches, coordination, schedules, timers, signals, cancelled, values, messages),
     other_steps,
+    restarted,
 ]
 RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
     "branches": (branches(), 1.55),
@@ -346,6 +363,7 @@ RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
     "unrecorded": (messages("bob"), 3.5),
     "messages, ended": (messages("eve"), 20),
     "other steps": (other_steps("till"), 5),
+    "restarted": (restarted(), 5),
 }
 """For each id: the program, and for how many seconds it has run at the shutdown."""
 
@@ -355,7 +373,10 @@ RUNS: Final[dict[str, tuple[Program[Any, Any, Any], float]]] = {
 
 def durable_of(system: ActorSystem, path: str | Path = "shop.db") -> Durable:
     handlers: dict[type[Any], Any] = {Quote: partial(act, 42, 1)}
-    return Durable(system, path, PROGRAMS, actors=[Card], handlers=handlers, shared={"it": CLIENT})
+    shared = {"it": CLIENT}
+    return Durable(
+        system, path, PROGRAMS, actors=[Card], handlers=handlers, shared=shared, grace_period=0
+    )
 
 
 def _connection(system: ActorSystem) -> sqlite3.Connection:
@@ -380,6 +401,10 @@ async def _begin(durable: Durable, run: str) -> None:
     if run == "cancelled, in the finaliser":
         await asyncio.sleep(1)
         await durable.cancel(run)
+    if run == "restarted":
+        with suppress(DeclinedError):
+            await durable.result(run)
+        await durable.restart(run)
 
 
 def first_life() -> str:
