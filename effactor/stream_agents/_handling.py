@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor.stream_agents._stores import Draft, Outdated, Store, Write
+from effactor.stream_agents._stores import Draft, Outdated, TableStore, Write
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor_interpreters.runtime.messages.dead_letters import LATE
@@ -138,7 +138,7 @@ class Changes(Handling):
     is_reporting: bool = False  # from the first call of an `on_window_close` on
     _sent: list[Any] | None = None  # its outputs, once the stores have their entries
     _awaited: Sequence[Write] = ()  # of other origins, which the broker must store first
-    late: Store | None = None  # for which all its windows have closed
+    late: TableStore | None = None  # for which all its windows have closed
 
     def __init__(
         self, event: Any, time: datetime, place: tuple[Any, Batch, int], source: str, origin: str
@@ -157,7 +157,7 @@ class Changes(Handling):
         self.partition: Final[int] = place[1].partition
         self.source: Final = source
         self.origin: Final = origin
-        self.drafts: Final[defaultdict[Store, Draft]] = defaultdict(Draft)
+        self.drafts: Final[defaultdict[TableStore, Draft]] = defaultdict(Draft)
         self.timings: Final[dict[Windowed, Timing]] = {}
         self.unreported: Final[list[str]] = []  # why, for each window that is given up
         self.is_alone: Final[bool] = current() is None

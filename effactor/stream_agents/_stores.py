@@ -1,4 +1,4 @@
-"""`Store`: what a table has in this process; `Draft`: what an event has done with it.
+"""`TableStore`: what a table has in this process; `Draft`: what an event has done with it.
 
 Every process of an app has all its tables whole. A change goes to all of them through the table's
 changelog, a compact topic, and a process that starts reads it first.
@@ -116,7 +116,7 @@ class Draft:
 class Write:
     """An entry on its way to the broker; None removes the key. It is the `done` of its `Output`."""
 
-    store: Store
+    store: TableStore
     key: Key
     entry: Any
     intake: Intake
@@ -136,7 +136,7 @@ class _Pending:
 
 
 @dataclass(eq=False, repr=False)
-class Store:
+class TableStore:
     """What a table has in this process, by the keys of its changelog."""
 
     name: str

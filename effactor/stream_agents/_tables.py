@@ -21,7 +21,7 @@ from effactor._quoting import quoted
 from effactor._type_hints import unaliased
 from effactor.programs._structure import a_function
 from effactor.stream_agents._handling import Changes, current
-from effactor.stream_agents._stores import NONE, Entry, Store, can_change, check_key_type
+from effactor.stream_agents._stores import NONE, Entry, TableStore, can_change, check_key_type
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
 from effactor.streams._event_time import LONGEST, Windows
 from effactor.topics._codecs import Codec
@@ -35,7 +35,7 @@ W = TypeVar("W")
 D = TypeVar("D", default=Any)
 
 
-def _changes(store: Store) -> Changes:
+def _changes(store: TableStore) -> Changes:
     changes = current()
     if changes is None:
         raise RuntimeError(f"{store.where}: only an agent that handles an event can do this")
@@ -51,7 +51,7 @@ class Table(MutableMapping[Any, V]):
     and does not add the key.
     """
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: TableStore) -> None:
         self._store = store
 
     @override
@@ -237,7 +237,7 @@ class Tables:
         """Begin without tables; *app* is the id of the app, and *codec* has its own types."""
         self._app = app
         self._codec = codec or Codec()
-        self._stores: dict[str, Store] = {}  # by the name of the changelog
+        self._stores: dict[str, TableStore] = {}  # by the name of the changelog
         self.timed: list[TimedStore] = []
         self._detach: list[Callable[[], None]] = []  # while it listens
 
@@ -325,14 +325,14 @@ class Tables:
         codec = changelog.codec.including(self._codec).with_hint(hint)
         changelog = replace(changelog, codec=codec, external=True)
         common = name, changelog, default, type, key_type
-        store: Store
+        store: TableStore
         if windows is not None:
             store = Windowed(*common, windows, on_window_close)
         elif expires is not None:
             number(where, "expires", expires, above=True, most=LONGEST)
             store = Expiring(*common, timedelta(seconds=expires))
         else:
-            store = Store(*common)
+            store = TableStore(*common)
         self._stores[changelog.name] = store
         self.timed += [store] if isinstance(store, TimedStore) else []
         return WindowedTable(store) if isinstance(store, Windowed) else Table(store)

@@ -43,7 +43,7 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.stream_agents._handling import send
-from effactor.stream_agents._stores import Entry, Store, Write
+from effactor.stream_agents._stores import Entry, TableStore, Write
 from effactor.streams._event_time import moment
 from effactor.topics._codecs import Envelope
 
@@ -72,7 +72,7 @@ class WindowFailed(Exception):
     give_up: Callable[[], None]
 
 
-class TimedStore(Store, ABC):
+class TimedStore(TableStore, ABC):
     """A store whose entries end."""
 
     @property

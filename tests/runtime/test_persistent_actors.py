@@ -469,6 +469,24 @@ async def test_a_failure_of_the_store_is_not_the_actors(
 
 
 @on_both_stores
+async def test_a_cancellation_during_the_commit_leaves_the_stored_state(store: str) -> None:
+    async def save_and_be_cancelled(*arguments: Any) -> None:
+        await save(*arguments)
+        token.cancel()
+        await asyncio.Event().wait()
+
+    token = CancellationToken()
+    async with ActorSystem() as system:
+        opened = with_store(system, store)
+        save = opened.save
+        opened.save = save_and_be_cancelled
+        card = await system.spawn(Card, "ada")
+        with pytest.raises(AskCancelled):
+            await card.ask(Charge(5), options=SendOptions(cancellation=token))
+        assert await system.save_state() == {"/ada": 5}
+
+
+@on_both_stores
 async def test_a_restart_without_the_store_waits_for_it(store: str) -> None:
     def break_both(_card: Card) -> None:
         disk.fails = {False}

@@ -71,7 +71,7 @@ def used_database(path: str) -> None:
 
 def second_database(path: str) -> None:
     async def open_anew() -> None:
-        await deposit(Database(path))
+        Database(path)
 
     database = Database(path)
     attempt(deposit(database))

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
 
-class Items(Shape):
+class Array(Shape):
     """A list, a set or a tuple of any length: an array."""
 
     def __init__(self, cls: type[Any], item: Shape) -> None:
@@ -41,7 +41,7 @@ class Items(Shape):
         return (self._item,)
 
 
-class Deque(Items):
+class Deque(Array):
     """An array, or with a limit `{"maxlen": 3, "items": [...]}`."""
 
     @override

@@ -90,7 +90,7 @@ class Formats:
         except Exception as error:
             raise TypeError(f"{scalars.needs_functions(annotation)}; {error}") from error
         general = _format_of(shape)
-        if isinstance(shape, pydantic_types.Model) and not shape.own_fields:
+        if isinstance(shape, pydantic_types.PydanticModel) and not shape.own_fields:
             return JsonFormat(general.writers, shape.cls.model_validate_json)
         if not is_known:
             return general
@@ -176,9 +176,9 @@ class Formats:
         arguments = get_args(annotation)
         if cls is tuple and arguments and arguments[-1] is not Ellipsis:
             return containers.FixedTuple([self.shape_of(each) for each in arguments])
-        first, second, *_ = (*arguments, Any, Any)
+        first, second = _two_arguments(annotation)
         if cls is tuple or cls in _ITEMS:
-            return containers.Items(_ITEMS.get(cls, tuple), self.shape_of(first))
+            return containers.Array(_ITEMS.get(cls, tuple), self.shape_of(first))
         if cls is deque:
             return containers.Deque(deque, self.shape_of(first))
         if cls is Counter:
@@ -190,7 +190,7 @@ class Formats:
         return None
 
     def _result(self, cls: type[Any], annotation: Any) -> Shape:
-        first, second, *_ = (*get_args(annotation), Any, Any)
+        first, second = _two_arguments(annotation)
         content = self.shape_of(first)
         error = content if cls is Failure else self.shape_of(second)
         variants = {
@@ -208,7 +208,7 @@ class Formats:
         if cls in (Result, Success, Failure, Maybe, Some):
             return self._result(cls, annotation)
         if issubclass(cls, Enum):
-            return scalars.Members(cls)
+            return scalars.EnumMembers(cls)
         if cls in scalars.STANDARD:
             return scalars.Converted(cls, scalars.STANDARD[cls])
         if hasattr(cls, "__get_pydantic_core_schema__") and "pydantic" in sys.modules:
@@ -260,6 +260,11 @@ class _Alias(Shape):
         return (self._shape,)
 
 
+def _two_arguments(annotation: Any) -> tuple[Any, ...]:
+    """Return the first two arguments of a generic type; `Any` for each that is left out."""
+    return (*get_args(annotation), Any, Any)[:2]
+
+
 def _no_content(_value: object) -> None:
     return None
 
@@ -289,7 +294,7 @@ def _class_with_fields(cls: Any) -> type[records.WithFields] | None:
     if declared_fields(cls) is None:
         return None
     if hasattr(cls, "model_validate_json"):
-        return pydantic_types.Model
+        return pydantic_types.PydanticModel
     if issubclass(cls, msgspec.Struct):
         return records.Struct
     return records.TupleWithNames if issubclass(cls, tuple) else records.Dataclass

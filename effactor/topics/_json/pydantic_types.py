@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
 
-class Model(WithFields):
+class PydanticModel(WithFields):
     """A model, in pydantic's own JSON.
 
     pydantic would mask a secret, confuse the members of a union, and refuse a registered type. So

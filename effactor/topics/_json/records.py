@@ -75,7 +75,7 @@ class WithFields(Shape):
         return [field.shape for field in self.fields]
 
 
-class Record(WithFields):
+class JsonObject(WithFields):
     """A class whose fields are the keys of a JSON object. Unknown keys are ignored."""
 
     @override
@@ -114,7 +114,7 @@ class Record(WithFields):
         """Make an instance from those of its fields that the data has."""
 
 
-class Dataclass(Record):
+class Dataclass(JsonObject):
     """A dataclass or a class of attrs.
 
     As in msgspec, `__init__` is not called, because its parameters may be others than the fields.
@@ -152,7 +152,7 @@ def _default(field: DeclaredField, instance: object) -> object:
     return field.default
 
 
-class Struct(Record):
+class Struct(JsonObject):
     """A struct of msgspec, with its options `rename`, `tag`, `array_like` and the like."""
 
     @override
@@ -197,7 +197,7 @@ class Struct(Record):
         return False
 
 
-class TupleWithNames(Record):
+class TupleWithNames(JsonObject):
     """A named tuple: an array."""
 
     @override
@@ -220,7 +220,7 @@ class TupleWithNames(Record):
         return (list,)
 
 
-class DictWithTypes(Record):
+class DictWithTypes(JsonObject):
     """A `TypedDict`."""
 
     @override

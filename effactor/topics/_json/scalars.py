@@ -142,7 +142,7 @@ class Literals(Shape):
         return {kind_of(msgspec.to_builtins(value)) for value in self.values}
 
 
-class Members(Shape):
+class EnumMembers(Shape):
     """An enum: by its values if all are text or all are integers, and else by its names."""
 
     def __init__(self, cls: type[Enum]) -> None:
