@@ -58,7 +58,8 @@ def _parts(value: Any) -> dict[Any, Any]:
         return dict(found)
     cls = class_of(value)
     if issubclass(cls, list | tuple):
-        return dict(enumerate(value))
+        items: list[Any] = list(value)
+        return dict(enumerate(items))
     return dict(value) if issubclass(cls, dict) else {}
 
 
