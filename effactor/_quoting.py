@@ -171,7 +171,13 @@ def error_text(error: object, width: int = 400) -> str:
 
 def text_of(error: BaseException) -> str:
     """Return the text of an exception, whole; `<Type>` if that raises."""
-    return redacted(_without_shared(_guarded(str, error)))
+    text = _guarded(str, error)
+    if _shared.get() is not None:
+        for part in (*error.args, *vars(error).values()):
+            name = _shared_name(part)
+            if name is not None and (written := _guarded(str, part)):
+                text = text.replace(written, f"<{name}>")
+    return redacted(_without_shared(text))
 
 
 def one_line(text: str, width: int) -> str:
@@ -310,14 +316,15 @@ def _container(value: Any, room: int, level: int) -> str:
     if level == _LEVELS:
         return "..."
     cls = class_of(value)
-    room, level = room - 1, level + 1
-    opening, closing = "{", "}"
+    room -= 1
+    level += 1
+    brackets = "{}"
     texts: Iterable[str] = ()
     if issubclass(cls, dict):
         pairs = islice(value.items(), _ITEMS)
         texts = (f"{_write(k, room, level)}: {_write(v, room, level)}" for k, v in pairs)
     elif not issubclass(cls, set | frozenset):
-        opening, closing = ("(", ")") if issubclass(cls, tuple) else ("[", "]")
+        brackets = "()" if issubclass(cls, tuple) else "[]"
         texts = (_write(each, room, level) for each in islice(value, _ITEMS))
     elif len(value) <= _SORTED:
         # All of them: the first few would be others under another hash seed.
@@ -325,9 +332,9 @@ def _container(value: Any, room: int, level: int) -> str:
     inside = _joined(texts, room)
     if len(value) > _ITEMS:
         inside = f"{inside}, ..." if inside else "..."
-    elif len(value) == 1 and opening == "(":
+    elif len(value) == 1 and brackets == "()":
         inside += ","
-    text = f"{opening}{inside}{closing}"
+    text = f"{brackets[0]}{inside}{brackets[1]}"
     return text if cls in _PLAIN else f"{cls.__name__}({text})"
 
 

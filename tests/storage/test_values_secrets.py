@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -141,6 +142,14 @@ def test_a_shared_object_is_quoted_by_its_name(holder: str) -> None:
 @pytest.mark.parametrize("holder", HOLDERS)
 def test_only_the_name_of_a_shared_object_is_stored_with_an_exception(holder: str) -> None:
     assert SECRET not in SHARING.dumps_exit(Died(ValueError(HOLDERS[holder])))
+
+
+def test_the_text_of_an_exception_lacks_the_str_of_a_shared_object() -> None:
+    class Local(OSError):
+        pass
+
+    directory = Path(SECRET)
+    assert SECRET not in Values(shared={"directory": directory}).dumps(Local(directory))
 
 
 @pytest.mark.parametrize("refuse", [SHARING.dumps, SHARING.strict_digest])

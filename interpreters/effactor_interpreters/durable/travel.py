@@ -21,7 +21,12 @@ from effactor.programs._effects import Effect
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.catalog import Catalog
 from effactor_interpreters.durable.steps import STEPS
-from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_dict, expect_list
+from effactor_interpreters.storage.values.refusal import (
+    RefusedPart,
+    expect,
+    expect_dict,
+    expect_list,
+)
 from effactor_interpreters.storage.values.values import undecodable
 
 if TYPE_CHECKING:
@@ -68,7 +73,7 @@ class Travel:
             self._check(kind, content)
         except Unencodable as error:
             reason = error.reason.removeprefix(f"[{kind!r}]")
-        except Refusal as refusal:
+        except RefusedPart as refusal:
             reason = refusal.text()
         else:
             return text
@@ -83,7 +88,7 @@ class Travel:
                 kind = expect(expect_list(list(step), 1)[0], str)
                 content = expect_dict(step[kind])
                 self._check(kind, content)
-            except Refusal as refusal:
+            except RefusedPart as refusal:
                 raise undecodable("step", text, refusal.text()) from None
         return _KINDS[kind](**content)
 
@@ -96,7 +101,7 @@ class Travel:
         if cls is partial:
             return [value.func, value.args, value.keywords]
         if isroutine(value) or issubclass(cls, type) or cls is Topic:
-            raise Refusal(_NOT_LISTED)
+            raise RefusedPart(_NOT_LISTED)
         return None
 
     def from_parts(self, parts: list[object]) -> object:
@@ -106,7 +111,9 @@ class Travel:
             found = self._catalog.find(name)
             if found is None:
                 way_out = "keep it in their code until its steps have ended"
-                raise Refusal(f"the programs of this worker do not use {quoted(name)}; {way_out}")
+                raise RefusedPart(
+                    f"the programs of this worker do not use {quoted(name)}; {way_out}"
+                )
             return found
         function: Any
         function, args, keywords = expect_list(parts, 3)
@@ -116,11 +123,13 @@ class Travel:
 
     def _check(self, kind: str, content: dict[str, object]) -> None:
         if kind not in _KINDS or content.keys() != set(names_of(_KINDS[kind]) or ()):
-            raise Refusal(f"{quoted(kind)} with the fields {quoted(list(content))} is not a step")
+            raise RefusedPart(
+                f"{quoted(kind)} with the fields {quoted(list(content))} is not a step"
+            )
         for name, value in content.items():
             try:
                 self._check_field(name, value)
-            except Refusal as refusal:
+            except RefusedPart as refusal:
                 raise refusal.within(f".{name}") from None
 
     def _check_field(self, name: str, value: Any) -> None:
@@ -129,10 +138,10 @@ class Travel:
             self._check_function(value)
         elif name == "topic":
             if cls is not Topic or not self._is_known(value):
-                raise Refusal(_NOT_LISTED)
+                raise RefusedPart(_NOT_LISTED)
         elif name == "effect":
             if not issubclass(cls, Effect):
-                raise Refusal(f"expected an Effect, got {cls.__name__}")
+                raise RefusedPart(f"expected an Effect, got {cls.__name__}")
         elif name != "message":
             _check_data(name, value)
 
@@ -142,7 +151,7 @@ class Travel:
         # An object with a `__call__`, such as a dataclass, travels as a value.
         is_allowed = self._is_known(function) or self._catalog.has_class(class_of(function))
         if not is_allowed or not callable(function):
-            raise Refusal(_NOT_LISTED)
+            raise RefusedPart(_NOT_LISTED)
 
     def _is_known(self, value: object) -> bool:
         is_shared = self._values.shared_name(value) is not None
@@ -153,14 +162,14 @@ def _check_data(name: str, value: Any) -> None:
     cls = class_of(value)
     if name == "cancellation":  # a protocol
         if value is not None and not hasattr(cls, "on_cancel"):
-            raise Refusal(f"expected a CancellationToken, got {cls.__name__}")
+            raise RefusedPart(f"expected a CancellationToken, got {cls.__name__}")
         return
     if not issubclass(cls, _FIELD_CLASSES[name]):
-        raise Refusal(f"expected {_FIELD_CLASSES[name][0].__name__}, got {cls.__name__}")
+        raise RefusedPart(f"expected {_FIELD_CLASSES[name][0].__name__}, got {cls.__name__}")
     if name in {"kwargs", "headers"}:
         expect_dict(value)
     elif name == "mode" and expect(value, str) not in get_args(StopManner):
-        raise Refusal(f"expected one of {get_args(StopManner)}")
+        raise RefusedPart(f"expected one of {get_args(StopManner)}")
     elif cls is SendOptions:
         for option, content in fields(value) or ():  # it was made without its constructor's checks
             _check_data(option, content)

@@ -8,7 +8,7 @@ one key, which begins with `$`:
   member, or the state that `objects` and `exceptions` describe;
 - `{"$shared":"gateway"}`, a shared object;
 - `{"$registered":[name, data, repr]}`, a value of a type that the user has registered;
-- `{"$extension":[...]}`, what an `Extension` has put in the place of a value;
+- `{"$extension":[...]}`, what a `ValueExtension` has put in the place of a value;
 - `{"$hidden":...}`, around a field that no text may show.
 
 Invariants:
@@ -31,6 +31,6 @@ from __future__ import annotations
 from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.values import Values
-from effactor_interpreters.storage.values.vocabulary import Extension
+from effactor_interpreters.storage.values.vocabulary import ValueExtension
 
-__all__ = ["Extension", "Values", "is_same_digest", "shown"]
+__all__ = ["ValueExtension", "Values", "is_same_digest", "shown"]

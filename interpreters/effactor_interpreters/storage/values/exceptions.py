@@ -37,7 +37,7 @@ from effactor_interpreters.storage.values.objects import (
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
-    Refusal,
+    RefusedPart,
     expect,
     expect_list,
 )
@@ -216,7 +216,7 @@ def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueRea
     find = reader.vocabulary.classes.find
     bases = tuple(find(expect(each, str)) for each in expect_list(base_names))
     if not bases or not all(issubclass(base, BaseException) for base in bases):
-        raise Refusal("expected exceptions as the bases of an exception")
+        raise RefusedPart("expected exceptions as the bases of an exception")
     cls = exception_classes.unnamed_class(name, bases)
     error = read_exception(cls, state, reader)
     if issubclass(cls, exception_classes.StoredText):
@@ -234,7 +234,7 @@ def read_exception(cls: Any, state: dict[str, object], reader: ValueReader) -> B
             cls = exception_classes.with_stored_attributes(cls)
     layout = layout_of(cls)
     if layout is None:
-        raise Refusal(f"a {cls.__name__} cannot be stored, because it has a __del__")
+        raise RefusedPart(f"a {cls.__name__} cannot be stored, because it has a __del__")
     error = _with_arguments(cls, state, reader)
     arguments: tuple[object, ...] = vars(BaseException)["args"].__get__(error)
     attributes = read_attributes(layout, state, reader)
@@ -287,5 +287,5 @@ def _read_cause(data: object, arguments: tuple[object, ...], reader: ValueReader
 
 def _checked_exception(part: object) -> object:
     if not issubclass(class_of(part), BaseException):
-        raise Refusal(f"expected an exception, got {type(part).__name__}")
+        raise RefusedPart(f"expected an exception, got {type(part).__name__}")
     return part

@@ -28,7 +28,12 @@ from effactor._quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
-from effactor_interpreters.storage.values.refusal import MissingClass, Refusal, expect, expect_list
+from effactor_interpreters.storage.values.refusal import (
+    MissingClass,
+    RefusedPart,
+    expect,
+    expect_list,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -98,7 +103,7 @@ def _simplify_defaultdict(value: defaultdict[object, object]) -> object:
     for name, factory in _FACTORIES.items():
         if value.default_factory is factory:
             return [name, _pairs(value)]
-    raise Refusal("its factory is not a builtin type such as list; convert it to a dict")
+    raise RefusedPart("its factory is not a builtin type such as list; convert it to a dict")
 
 
 def _read_defaultdict(data: object, reader: ValueReader) -> object:
@@ -146,7 +151,7 @@ def _read_clock(cls: type[datetime | time], data: object, reader: ValueReader) -
     # A shared zone is fine where nothing hashes the time.
     zone: Any = reader.inside_object.read(stored_zone)
     if not issubclass(class_of(zone), tzinfo | NoneType):
-        raise Refusal(f"expected a time zone, got {type(zone).__name__}")
+        raise RefusedPart(f"expected a time zone, got {type(zone).__name__}")
     return cls.fromisoformat(expect(text, str)).replace(tzinfo=zone, fold=expect(fold, int))
 
 
@@ -158,13 +163,13 @@ def _read_timezone(data: object, reader: ValueReader) -> object:
 def _zone(key: str) -> ZoneInfo:
     # `ZoneInfo` imports `tzdata.zoneinfo.<folder>`; without dots, that is only data.
     if not re.fullmatch(r"[A-Za-z][\w+/-]*", key):
-        raise Refusal("expected the name of a time zone", quoted(key))
+        raise RefusedPart("expected the name of a time zone", quoted(key))
     return ZoneInfo(key)
 
 
 def _died(defect: Any) -> Died:
     if not issubclass(class_of(defect), BaseException):
-        raise Refusal(f"expected an exception, got {type(defect).__name__}")
+        raise RefusedPart(f"expected an exception, got {type(defect).__name__}")
     return Died(defect)
 
 

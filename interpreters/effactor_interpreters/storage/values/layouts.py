@@ -17,7 +17,7 @@ from typing_extensions import override
 from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._quoting import class_of, names_in_repr
 from effactor_interpreters.storage.values.forms import FORMS
-from effactor_interpreters.storage.values.refusal import Refusal
+from effactor_interpreters.storage.values.refusal import RefusedPart
 from effactor_interpreters.storage.values.subclasses import (
     BASES,
     BuiltinBase,
@@ -143,7 +143,9 @@ def default_of(field: DeclaredField, layout: Layout) -> object:
         return field.factory()
     if field.default is NO_DEFAULT:
         name = layout.cls.__name__
-        raise Refusal(f"give the new field {field.name!r} of {name} a default that needs no others")
+        raise RefusedPart(
+            f"give the new field {field.name!r} of {name} a default that needs no others"
+        )
     is_mutable = class_of(field.default).__hash__ is None
     return deepcopy(field.default) if is_mutable else field.default
 

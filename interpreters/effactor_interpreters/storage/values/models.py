@@ -20,7 +20,12 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor._declared import NO_DEFAULT
 from effactor._quoting import class_of
 from effactor_interpreters.storage.values.class_names import origin_of
-from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_dict, expect_list
+from effactor_interpreters.storage.values.refusal import (
+    RefusedPart,
+    expect,
+    expect_dict,
+    expect_list,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -126,11 +131,11 @@ def validated_field(cls: Any, name: str, text: str) -> object:
     """Read a field with its own validators. They see plain JSON, and no other field."""
     try:
         return _validator(cls, name).validate_json(text)
-    except Refusal:
+    except RefusedPart:
         raise
     except Exception as error:  # its text would quote the data
         reason = f"pydantic cannot read the field {name!r} of {cls.__name__}"
-        raise Refusal(f"{reason}: {type(error).__name__}") from None
+        raise RefusedPart(f"{reason}: {type(error).__name__}") from None
 
 
 @lru_cache(maxsize=1024)
@@ -151,7 +156,7 @@ def _validator(cls: Any, name: str) -> Any:
         "definitions": list(definitions.values()),
     }
     if "import_string" in repr(schema):
-        raise Refusal("an ImportString would import what the store names; use a str")
+        raise RefusedPart("an ImportString would import what the store names; use a str")
     return sys.modules["pydantic_core"].SchemaValidator(schema, config)
 
 
@@ -173,7 +178,7 @@ def validation_error_of(cls: Any, settings: list[object], lines: Iterable[object
 def _detail(line: dict[str, object]) -> dict[str, object]:
     location: tuple[object, ...] = expect(line["loc"], tuple)  # pyright: ignore[reportUnknownVariableType]
     if not all(type(step) in {str, int} for step in location):
-        raise Refusal("expected names and indices as the location of an error")
+        raise RefusedPart("expected names and indices as the location of an error")
     kind = expect(line["type"], str)
     context = expect_dict(line["ctx"]) if "ctx" in line else None
     detail = {"type": kind, "loc": location, "input": line["input"]}

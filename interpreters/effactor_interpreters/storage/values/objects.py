@@ -28,7 +28,7 @@ from effactor_interpreters.storage.values.layouts import (
     instance_of,
     other_attributes,
 )
-from effactor_interpreters.storage.values.refusal import Refusal, expect, expect_list
+from effactor_interpreters.storage.values.refusal import RefusedPart, expect, expect_list
 
 if TYPE_CHECKING:
     from effactor._declared import DeclaredField
@@ -66,7 +66,7 @@ def _write_field(
     is_hidden = name in layout.hidden_fields
     try:
         data = writer.write_part(content, f".{name}", is_hidden=is_hidden)
-    except Refusal:
+    except RefusedPart:
         # pydantic knows nothing of shared objects, and would write their fields.
         can_serialize = layout.is_model and not writer.holds_shared(content)
         text = models.serialized_field(value, name) if can_serialize else None
@@ -108,7 +108,7 @@ def read_attributes(
             if name not in layout.fields:
                 if key.startswith("?"):
                     continue
-                raise Refusal(f"{layout.cls.__name__} has no field {name!r} any more; keep it")
+                raise RefusedPart(f"{layout.cls.__name__} has no field {name!r} any more; keep it")
             if "~" in key:
                 attributes[name] = _read_serialized(layout, name, data, reader)
             else:
@@ -120,7 +120,7 @@ def checked_attribute(name: str, layout: Layout) -> str:
     """Return the name of an attribute, unless it is special or would shadow a method."""
     if name not in layout.fields and not can_be_attribute(name, layout):
         what = f"the attribute {name!r} of {layout.cls.__name__}"
-        raise Refusal(f"{what} is special, or has the name of a method; rename it")
+        raise RefusedPart(f"{what} is special, or has the name of a method; rename it")
     return name
 
 
@@ -133,7 +133,7 @@ def fill_in_defaults(layout: Layout, attributes: dict[str, object]) -> None:
 
 def _read_serialized(layout: Layout, name: str, data: object, reader: ValueReader) -> object:
     if not layout.is_model:
-        raise Refusal(f"{layout.cls.__name__} is no pydantic model any more; keep it one")
+        raise RefusedPart(f"{layout.cls.__name__} is no pydantic model any more; keep it one")
     text, _repr = expect_list(reader.for_user_code.read(data), 2)
     return models.validated_field(layout.cls, name, expect(text, str))
 
@@ -149,7 +149,7 @@ def member_of(cls: Any, name: str) -> object:
     if name in members:
         return members[name]
     if not issubclass(cls, Flag) or name.isidentifier():
-        raise Refusal(f"{cls.__name__} lacks a member; keep it, as an alias", quoted(name))
+        raise RefusedPart(f"{cls.__name__} lacks a member; keep it, as an alias", quoted(name))
     bits = 0
     for flag in name.split("|"):
         bits |= members[flag].value if flag in members else int(flag, 0)

@@ -13,7 +13,7 @@ from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 from effactor_interpreters.storage.values.layouts import layout_of
 from effactor_interpreters.storage.values.objects import member_of, read_object
 from effactor_interpreters.storage.values.refusal import (
-    Refusal,
+    RefusedPart,
     expect,
     expect_list,
     refusal_of,
@@ -37,7 +37,7 @@ class References(Enum):
 
 @final
 class ValueReader:
-    """Reads values. Its methods raise `Refusal`, or what the reader of a type raises."""
+    """Reads values. Its methods raise `RefusedPart`, or what the reader of a type raises."""
 
     def __init__(self, vocabulary: Vocabulary, references: References = References.ALL) -> None:
         self.vocabulary = vocabulary
@@ -105,7 +105,7 @@ class ValueReader:
             return conversion.decode(plain)
         except Exception as error:  # its text could quote what the repr of the type hides
             reason = f"the decode of {conversion.name} has raised {type(error).__name__}"
-            raise Refusal(reason) from None
+            raise RefusedPart(reason) from None
 
     def _read_tagged(self, key: str, content: object) -> object:
         form = FORMS_BY_KEY.get(key)
@@ -132,7 +132,7 @@ class ValueReader:
     def _shared_object(self, name: str) -> object:
         shared = self.vocabulary.shared.by_name
         if name not in shared:
-            raise Refusal(f"add {quoted(name)} to Durable(shared=...)")
+            raise RefusedPart(f"add {quoted(name)} to Durable(shared=...)")
         return shared[name]
 
     def _checked_reference(self, value: object) -> object:
@@ -142,7 +142,7 @@ class ValueReader:
         has_only_identity = cls.__hash__ is object.__hash__ and cls.__eq__ is object.__eq__
         if self._references is References.BY_IDENTITY and has_only_identity:
             return value
-        raise Refusal(
+        raise RefusedPart(
             "a shared object cannot be part of a key, of an item of a set, or of a registered "
             "type; use its name there"
         )
@@ -151,7 +151,7 @@ class ValueReader:
         conversions = self.vocabulary.conversions_by_name
         if name not in conversions:
             way_out = f"add it with ActorSystem(codec=Codec().with_(..., name={quoted(name)}))"
-            raise Refusal(f"the type {quoted(name)} is not registered; {way_out}")
+            raise RefusedPart(f"the type {quoted(name)} is not registered; {way_out}")
         return conversions[name]
 
     def _read_instance(self, name: str, content: Any) -> object:
@@ -168,7 +168,7 @@ class ValueReader:
         if layout is not None:
             return read_object(layout, state, self)
         if not models.is_wrapper(cls):
-            raise Refusal(f"the type {cls.__name__} cannot be stored")
+            raise RefusedPart(f"the type {cls.__name__} cannot be stored")
         try:
             return models.wrapper_of(cls, self.read(state["!value"]))
         except Exception as error:

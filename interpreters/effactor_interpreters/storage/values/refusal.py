@@ -1,4 +1,4 @@
-"""`Refusal` says which part of a value cannot be written or read, and gives no secret away."""
+"""`RefusedPart` says which part of a value cannot be written or read, and gives no secret away."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from effactor._quoting import error_text, one_line, quoted
 T = TypeVar("T")
 
 
-class Refusal(Exception):
+class RefusedPart(Exception):
     """Becomes `Unencodable` or `Undecodable`. It learns its place while it unwinds."""
 
     def __init__(self, reason: str, detail: str = "") -> None:
@@ -20,17 +20,17 @@ class Refusal(Exception):
         self._place = ""
         self._part = ""
 
-    def about(self, part: object) -> Refusal:
+    def about(self, part: object) -> RefusedPart:
         """Quote the part that is refused, unless one inside it is quoted already."""
         self._part = self._part or quoted(part)
         return self
 
-    def within(self, step: str) -> Refusal:
+    def within(self, step: str) -> RefusedPart:
         """Prepend a step such as `.total` or `[1]` to the place."""
         self._place = step + self._place
         return self
 
-    def hidden(self) -> Refusal:
+    def hidden(self) -> RefusedPart:
         """Forget all data, also the keys in the place, because a hidden field contains them."""
         self._detail = ""
         self._place = ""
@@ -46,22 +46,22 @@ class Refusal(Exception):
         return one_line(f"{place}: {reason}" if place else reason, 1000)
 
 
-class MissingClass(Refusal):
+class MissingClass(RefusedPart):
     """No loaded module has a class that is stored."""
 
 
-def refusal_of(error: Exception) -> Refusal:
+def refusal_of(error: Exception) -> RefusedPart:
     """Return a refusal for any error. The text of another's error may quote data."""
-    if isinstance(error, Refusal):
+    if isinstance(error, RefusedPart):
         return error
     name = type(error).__name__
-    return Refusal(name, error_text(error).removeprefix(name).removeprefix(": "))
+    return RefusedPart(name, error_text(error).removeprefix(name).removeprefix(": "))
 
 
 def expect(part: object, cls: type[T]) -> T:
     """Return a part that has exactly this class: a subclass could have other methods."""
     if type(part) is not cls:
-        raise Refusal(f"expected {cls.__name__}, got {type(part).__name__}")
+        raise RefusedPart(f"expected {cls.__name__}, got {type(part).__name__}")
     return part
 
 
@@ -69,7 +69,7 @@ def expect_list(part: object, length: int | None = None) -> list[object]:
     """Return a part that is a list, of this length if one is given."""
     items: list[object] = expect(part, list)  # pyright: ignore[reportUnknownVariableType]
     if length is not None and len(items) != length:
-        raise Refusal(f"expected {length} items, got {len(items)}")
+        raise RefusedPart(f"expected {length} items, got {len(items)}")
     return items
 
 

@@ -13,8 +13,8 @@ from effactor_interpreters.storage.values.digests import Digester, StrictDigest,
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.omitted import Omission, Omitted
 from effactor_interpreters.storage.values.reading import ValueReader
-from effactor_interpreters.storage.values.refusal import Refusal, refusal_of
-from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, Extension, Vocabulary
+from effactor_interpreters.storage.values.refusal import RefusedPart, refusal_of
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, ValueExtension, Vocabulary
 from effactor_interpreters.storage.values.writing import ValueWriter, to_json
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class Values:
         shared: Mapping[str, object] | None = None,
         *,
         conversions: Mapping[type[Any], Conversion] | None = None,
-        extension: Extension | None = None,
+        extension: ValueExtension | None = None,
     ) -> None:
         """Check the renames.
 
@@ -60,11 +60,11 @@ class Values:
         """Return values that also know these objects by their names."""
         return self._with({**self.shared, **shared}, self._vocabulary.extension)
 
-    def with_extension(self, extension: Extension) -> Values:
+    def with_extension(self, extension: ValueExtension) -> Values:
         """Return values that also store what the extension accepts."""
         return self._with(self.shared, extension)
 
-    def _with(self, shared: Mapping[str, object], extension: Extension | None) -> Values:
+    def _with(self, shared: Mapping[str, object], extension: ValueExtension | None) -> Values:
         conversions = self._vocabulary.conversions
         return Values(self.renames, shared, conversions=conversions, extension=extension)
 
@@ -164,7 +164,7 @@ def undecodable(what: str, text: object, reason: str) -> Undecodable:
 def _check_size(text: str) -> None:
     size = len(text.encode())
     if size > MAX_BYTES:
-        raise Refusal(f"it has {size} bytes, over 1 MiB; store it elsewhere, by a key")
+        raise RefusedPart(f"it has {size} bytes, over 1 MiB; store it elsewhere, by a key")
 
 
 def _defect_in(outcome: Exit[Any, Any]) -> object:

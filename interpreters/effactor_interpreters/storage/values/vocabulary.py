@@ -16,7 +16,7 @@ MAX_BYTES: Final = 1 << 20
 MAX_DEPTH: Final = 100
 
 
-class Extension(Protocol):
+class ValueExtension(Protocol):
     """Stores what is no value, such as a function, as a list of values."""
 
     def to_parts(self, value: object) -> list[object] | None:
@@ -37,7 +37,7 @@ class Vocabulary:
         classes: ClassNames,
         conversions: Mapping[type[Any], Conversion],
         shared: Mapping[str, object],
-        extension: Extension | None,
+        extension: ValueExtension | None,
     ) -> None:
         self.classes = classes
         self.conversions = conversions

@@ -19,7 +19,7 @@ from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
 from effactor_interpreters.storage.values.objects import member_name, write_object
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
-from effactor_interpreters.storage.values.refusal import Refusal, refusal_of
+from effactor_interpreters.storage.values.refusal import RefusedPart, refusal_of
 from effactor_interpreters.storage.values.subclasses import plain_equal
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
 
@@ -40,7 +40,7 @@ _ROOM_FOR_PARTS_OF_EXCEPTIONS: Final = MAX_BYTES * 9 // 10
 
 @final
 class ValueWriter:
-    """Writes one value. Its methods raise `Refusal`."""
+    """Writes one value. Its methods raise `RefusedPart`."""
 
     def __init__(self, reader: ValueReader, defect: object = None) -> None:
         """If the value contains the exception *defect*, that gets a note on where it was raised."""
@@ -67,7 +67,7 @@ class ValueWriter:
         if cls is str and (value.isascii() or not _SURROGATE.search(value)):
             return value
         if identity in self._enclosing or len(self._enclosing) > MAX_DEPTH:
-            raise Refusal(f"it contains itself, or has over {MAX_DEPTH} levels; flatten it")
+            raise RefusedPart(f"it contains itself, or has over {MAX_DEPTH} levels; flatten it")
         self._enclosing.add(identity)
         try:
             return self._write_compound(value)
@@ -80,7 +80,7 @@ class ValueWriter:
         """Write the part of an object that is at a *step* such as `.total`."""
         try:
             data = self.write(part)
-        except Refusal as refusal:
+        except RefusedPart as refusal:
             if is_hidden:
                 refusal.hidden()
             raise refusal.within(step) from None
@@ -149,7 +149,7 @@ class ValueWriter:
         try:
             for each in items:
                 written.append(self.write(each))  # noqa: PERF401 - its length is the failing index
-        except Refusal as refusal:
+        except RefusedPart as refusal:
             raise refusal.within(f"[{len(written)}]") from None
         return written
 
@@ -163,7 +163,7 @@ class ValueWriter:
         for key, each in entries.items():
             try:
                 written[key] = self.write(each)
-            except Refusal as refusal:
+            except RefusedPart as refusal:
                 raise refusal.within(f"[{quoted(key, 50)}]") from None
         return written
 
@@ -184,7 +184,7 @@ class ValueWriter:
             is_same = bool(again == value)
         if type(again) is not type(value) or not is_same:
             reason = f"the encode and decode of {conversion.name} change it; mend them"
-            raise Refusal(reason, f"it would come back as {quoted(again)}")
+            raise RefusedPart(reason, f"it would come back as {quoted(again)}")
         return {"$registered": [conversion.name, data, self.write(quoted(value))]}
 
     def _write_instance(self, value: Any) -> object:
@@ -202,14 +202,14 @@ class ValueWriter:
             return {self._key_of(cls): {"!value": data, "!repr": self.write(quoted(value))}}
         plain = plain_equal(value)
         if plain is None:
-            raise Refusal(why_no_value(cls))
+            raise RefusedPart(why_no_value(cls))
         return self.write(plain)
 
     def _key_of(self, cls: type[Any]) -> str:
         name = self.vocabulary.classes.stored_name(cls)
         if name is None:
             where = f"{cls.__qualname__} is not found in {cls.__module__}"
-            raise Refusal(f"{where}; define it at top level")
+            raise RefusedPart(f"{where}; define it at top level")
         return f"${name}"
 
 
@@ -232,6 +232,6 @@ def _written_defaults(reader: ValueReader, cls: Any) -> dict[str, object]:
             written[name] = ValueWriter(reader).write_part(
                 default, "", is_hidden=name in layout.hidden_fields
             )
-        except Refusal:  # then no value that is stored has this default
+        except RefusedPart:  # then no value that is stored has this default
             continue
     return written
