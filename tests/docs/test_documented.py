@@ -60,7 +60,9 @@ NOT_SHOWN = {
         ("AskEphemeral", "AskStream", "Call", "Join", "Lookup", "Now", "Random", "Self", "Sleep"),
         "an operation, like Ask, which is shown",
     ),
-    **dict.fromkeys(("Patched", "Spawn", "Stop", "Tell", "Unwatch", "Uuid", "Watch"), "an operation, too"),
+    **dict.fromkeys(
+        ("Patched", "Spawn", "Stop", "Tell", "Unwatch", "Uuid", "Watch"), "an operation, too"
+    ),
     **dict.fromkeys(
         ("ActiveElsewhere", "ChannelClosed", "ChannelFull", "MessageChanged", "ModelFailed"),
         "an error that no example catches",

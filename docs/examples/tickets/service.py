@@ -15,13 +15,14 @@ from opentelemetry.metrics import MeterProvider
 from opentelemetry.trace import TracerProvider
 
 from effactor import ActorSystem, AskFailed, virtual
-from effactor.errors import RunSuspended, StoreFailed
+from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.interpreters import Durable, trace_messages
 from payments import Declined, Payments, request_id
 from purchase import Name, Order, buy
 from seats import Claim, Hold, Look, Seat, Taken
 
-STATUS = {Declined: 402, Taken: 409, AskFailed: 503, RunSuspended: 503, StoreFailed: 503}
+STATUS: dict[type[Exception], int] = {Declined: 402, Taken: 409}
+STATUS |= dict.fromkeys([AskFailed, RunStuck, RunSuspended, StoreFailed], 503)
 TLS = httpx.create_ssl_context()
 
 

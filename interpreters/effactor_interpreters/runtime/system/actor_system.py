@@ -482,7 +482,8 @@ class ActorSystem:
     ) -> None:
         """Shut the system down, and wait until all actors have stopped.
 
-        From now on, the system accepts no messages from outside: asks and spawns raise
+        The steps in flight of an open `Durable` first get their grace period, except in the mode
+        "now". Then the system accepts no messages from outside: asks and spawns raise
         `ActorStopped`, and messages sent with `tell` become dead letters. The mode decides about
         work that has already started:
 
