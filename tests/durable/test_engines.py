@@ -85,8 +85,7 @@ async def engine(url: str, tmp_path: Path) -> AsyncIterator[Engine]:
         made.where = await connected(url, max_cached_workflows=0)
         made.options["queue"] = url.rpartition("/")[2]
     yield made
-    programs = [it for it in globals().values() if hasattr(it, "__effactor_program__")]
-    await replay(url, made.ended, [*programs, version("a", "b")], shared={"bank": Bank()})
+    await replay(url, made.ended)
 
 
 async def note_key(hangs_at: int) -> int:

@@ -73,4 +73,4 @@ async def test_killed_workers_cause_no_wrong_result(
         books = [await system.run_free(free_ask(virtual(Book, str(n)), Read())) for n in range(4)]
     notes = [note for book in books for note in book]
     assert sorted(notes) == sorted(f"{run}.{n}" for run in range(24) for n in range(kills))
-    await replay(url, ids, [rounds])
+    await replay(url, ids)

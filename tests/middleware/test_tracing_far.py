@@ -212,7 +212,7 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
             seen, is_recording = await durable.run(checkout(), id=run)
             assert await durable.check() == {}
     if engine == "temporal":
-        await replay(where, [run], [checkout])
+        await replay(where, [run])
     assert (seen, is_recording) == ("r-1" if engine == "sqlite" else "unset", [True])
     assert traced.paths() == [
         "request > start checkout > after > call charge",

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 
 import pytest
 from temporal_node import TemporalNode, new_temporal
 from typing_extensions import override
-
-from effactor.interpreters import ActorSystem, Durable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -36,13 +35,16 @@ async def connected(url: str, **options: Any) -> Client:
     return await Client.connect(url.split("/")[2], plugins=[Options("options")])
 
 
-async def replay(url: str, ids: Iterable[str], programs: list[Any], **more: Any) -> None:
-    """Put the histories of runs through Temporal's `Replayer`, which raises if one does not fit."""
+async def replay(url: str, ids: Iterable[str]) -> None:
+    """Put the histories of runs through Temporal's `Replayer`, which needs none of the programs."""
+    from temporalio import workflow
     from temporalio.worker import Replayer
 
+    from effactor_interpreters.durable.temporal.workflow import RunWorkflow, WorkflowHost
+
+    attributes = {"host": Mock(spec=WorkflowHost), "__module__": RunWorkflow.__module__}
+    subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
+    replayer = Replayer(workflows=[workflow.defn(dynamic=True, sandboxed=False)(subclass)])
     client = await connected(url)
-    async with ActorSystem() as system:
-        durable: Any = Durable(system, url, programs, **more)
-        replayer = Replayer(workflows=[durable._temporal.workflow])
-        for each in ids:
-            await replayer.replay_workflow(await client.get_workflow_handle(each).fetch_history())
+    for each in ids:
+        await replayer.replay_workflow(await client.get_workflow_handle(each).fetch_history())

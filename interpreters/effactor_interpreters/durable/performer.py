@@ -63,6 +63,10 @@ class StepStuck(Exception):
     """A step has no outcome with this code, so its run is stuck. The text is the reason."""
 
 
+class OutcomeUnstorable(StepStuck):
+    """A step has had its effect, but its outcome cannot be stored."""
+
+
 @final
 class Performer:
     """Performs steps. Each message has the step's key as its id, unless it has one of its own."""
@@ -95,7 +99,7 @@ class Performer:
             StepStuck: If a class is missing, or the outcome cannot be stored.
         """
         if step.key in self._unstorable:
-            raise StepStuck(self._unstorable[step.key])
+            raise OutcomeUnstorable(self._unstorable[step.key])
         with self._values.naming_shared():
             outcome = await self._exit_of(step)
             error = error_of(outcome)
@@ -108,7 +112,7 @@ class Performer:
             except Unencodable as refusal:
                 reason = _unstorable(step, refusal)
                 self._unstorable[step.key] = reason
-                raise StepStuck(reason) from None
+                raise OutcomeUnstorable(reason) from None
         return StepOutcome(body, error if isinstance(error, BaseException) else None)
 
     async def _exit_of(self, step: Step) -> Exit[Any, Any]:

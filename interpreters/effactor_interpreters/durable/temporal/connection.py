@@ -1,0 +1,94 @@
+"""`TemporalConnection`: the client of one task queue. Its errors become those of effactor."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING, Any, Final, final
+
+from temporalio.client import Client
+from temporalio.common import RawValue
+from temporalio.service import RPCError, RPCStatusCode
+
+from effactor._arguments import check_type
+from effactor._quoting import quoted
+from effactor.errors import StoreFailed
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+    from temporalio.client import WorkflowExecutionDescription, WorkflowHandle
+
+CONNECT_TIMEOUT: Final = 5.0
+REQUEST_TIMEOUT: Final = 30.0
+_URL: Final = re.compile(r"temporal://([\w.:\[\]-]+)/([\w.-]+)/([\w.-]+)")
+
+
+@final
+class TemporalConnection:
+    """Connects on first use.
+
+    Attributes:
+        namespace: Its name.
+        queue: The name of the task queue.
+        path: The address, for messages.
+    """
+
+    def __init__(self, where: str | Client, queue: Any) -> None:
+        self._client: Client | None = None
+        if not isinstance(where, str):
+            check_type("Durable", "queue", queue, str, "the name of a task queue for this client")
+            self._client = where
+            host = where.service_client.config.target_host.rpartition("@")[2]
+            namespace = where.namespace
+        elif queue is None and (found := _URL.fullmatch(where)):
+            host, namespace, queue = found.groups()
+        else:  # it may have a password, so it is not shown
+            raise ValueError(
+                'Durable: where must be "temporal://host:7233/namespace/queue"; for TLS and keys, '
+                "pass a temporalio Client, and queue="
+            )
+        self._host = host
+        self.namespace: Final[str] = namespace
+        self.queue: Final[str] = queue
+        self.path: Final = f"temporal://{host}/{namespace}/{queue}"
+
+    @asynccontextmanager
+    async def client(self, seconds: float | None = REQUEST_TIMEOUT) -> AsyncGenerator[Client]:
+        """Give the client; turn what goes wrong with the server into `StoreFailed`."""
+        try:
+            if self._client is None:
+                with suppress(RuntimeError, ValueError):  # a text of many lines, from Rust
+                    connecting = Client.connect(self._host, namespace=self.namespace)
+                    self._client = await asyncio.wait_for(connecting, CONNECT_TIMEOUT)
+            if self._client is None:
+                raise TimeoutError
+            async with asyncio.timeout(seconds):
+                yield self._client
+        except TimeoutError:
+            reason = "no Temporal server answers; check the address, or start one"
+            raise StoreFailed(self.path, f"{reason}: temporal server start-dev") from None
+        except RPCError as error:
+            raise StoreFailed(self.path, f"Temporal reports: {error}") from None
+
+    @asynccontextmanager
+    async def workflow(
+        self, run: str, execution: str | None = None, seconds: float | None = REQUEST_TIMEOUT
+    ) -> AsyncGenerator[WorkflowHandle[Any, Any]]:
+        """Give the handle of a run; `LookupError` if there is none, or it cannot take a request."""
+        async with self.client(seconds) as client:
+            try:
+                yield client.get_workflow_handle(run, run_id=execution, result_type=RawValue)
+            except RPCError as error:
+                if error.status != RPCStatusCode.NOT_FOUND:
+                    raise
+                missing = f"{self.path} has no run with the id {quoted(run)}; start it first"
+                raise LookupError(missing) from None
+
+    async def describe(
+        self, run: str, execution: str | None = None
+    ) -> WorkflowExecutionDescription:
+        """Describe a workflow of a run; by default its latest."""
+        async with self.workflow(run, execution) as handle:
+            return await handle.describe()

@@ -1,0 +1,331 @@
+"""`Decider`: feeds the news of a run to its machine, and says what the workflow is to do.
+
+Invariants:
+
+* Outcomes, signals and the cancellation are fed before due timers.
+* Under `run_free`, a step that blocks gives no timer a turn. So here, a due timer waits for a step
+  that has not begun or that blocks, as its heartbeats tell. After a downtime, timers come first.
+* A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
+  that it undoes.
+* A run is stuck as long as one of its steps cannot be performed. No timer fires meanwhile.
+* An effect whose outcome cannot be stored is repeated only by a worker that was started later.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, final
+
+from effactor.errors import RunStuck, Unencodable
+from effactor.programs._exits import Died
+from effactor_interpreters.durable.driver import take_turns
+from effactor_interpreters.durable.events import Event, Reaction
+from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.temporal.history import WorkflowReader
+from effactor_interpreters.durable.temporal.ledger import (
+    IN_JOURNAL,
+    START,
+    CancelNews,
+    DecidedEvent,
+    Decision,
+    SignalNews,
+    StartNews,
+    StepNews,
+    StepOrder,
+)
+
+if TYPE_CHECKING:
+    from effactor_interpreters.durable.engine import Environment
+    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.temporal.connection import TemporalConnection
+    from effactor_interpreters.durable.temporal.history import PendingStep
+    from effactor_interpreters.durable.temporal.ledger import Ledger
+    from effactor_interpreters.durable.travel import Travel
+
+_MAX_LOSSES: Final = 5
+# Bytes of the steps in flight. Temporal takes 2,000 activities, and 4 MiB of commands at once.
+_ROOM: Final = 1_800_000
+_MAX_TIMER_DELAYS: Final = 100  # decisions with new steps, for which a due timer waits
+_DOWNTIME: Final = 10.0  # seconds after which a step or an outcome counts as left over from one
+_BLOCKED: Final = 0.2  # seconds without a turn, from which an event loop counts as blocked
+# Seconds until a held timer is looked at again. Each look adds events to the history.
+_SHORTEST_HOLD: Final = 0.1
+_LONGEST_HOLD: Final = 30.0
+_REMEMBERED: Final = 1000  # errors of steps, for their frames
+
+
+@final
+@dataclass(eq=False)
+class WorkerState:
+    """What the deciders and the steps of one worker share, on the event loop of the system.
+
+    Attributes:
+        environment: The code.
+        connection: To its task queue.
+        travel: Encodes and decodes steps.
+        opened_at: When the worker was started.
+        refused: The keys of the steps that this code cannot perform.
+        errors: What the latest failed steps have raised here, by key. Frames cannot be stored.
+        replaying: Is held for one slice of a replay, so the loop has a turn between any two.
+    """
+
+    environment: Environment
+    connection: TemporalConnection
+    travel: Travel
+    opened_at: float
+    refused: set[str] = field(default_factory=set[str])
+    errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
+    replaying: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    def remember_error(self, key: str, error: BaseException) -> None:
+        """Keep the error of a step until its outcome is fed, which another worker may do."""
+        self.errors[key] = error
+        if len(self.errors) > _REMEMBERED:
+            del self.errors[next(iter(self.errors))]
+
+
+@final
+class Decider:
+    """Decides for one workflow, and keeps its machine from one decision to the next.
+
+    Attributes:
+        machine: None before the first decision, and after an error.
+    """
+
+    def __init__(self, run: str, worker: WorkerState, *, is_silent: bool = False) -> None:
+        self.machine: Machine | None = None
+        self._run = run
+        self._worker = worker
+        self._is_silent = is_silent
+        self._decisions = 0  # that the ledger has, if the machine is up to date
+        self._steps: dict[str, Step] = {}  # that are open, by position
+        self._sources: dict[int, str] = {}  # the id of the news of each new event, by its number
+
+    def close(self) -> None:
+        """Forget the machine; no finalizer runs."""
+        if self.machine is not None:
+            self.machine.close()
+        self.machine = None
+
+    async def decide(self, ledger: Ledger, now: float) -> Decision:
+        """Decide about all news of a ledger, or raise `RunStuck`."""
+        try:
+            machine = await self.feed(ledger, now)
+            is_held = await self._are_timers_held(machine, ledger, now)
+            if not is_held:
+                for timer in machine.timers.due_by(now):
+                    machine.fire(timer, now)
+            decision = self._conclude(machine, ledger, now, is_held=is_held)
+        except BaseException:
+            self.close()
+            raise
+        self._decisions = ledger.decisions + 1
+        return decision
+
+    # ------------------------------------------------------------ news
+
+    async def feed(self, ledger: Ledger, now: float) -> Machine:
+        """Bring the machine up to date with the journal and the news, or raise `RunStuck`."""
+        machine = self.machine
+        self._sources = {}
+        if machine is None or self._decisions != ledger.decisions or START in ledger.inbox:
+            machine = await self._replayed(ledger, now)
+        for news_id, news in ledger.inbox.items():
+            number = machine.next_number
+            if isinstance(news, SignalNews):
+                machine.signal(news.name, news.body, now, is_foreign=news.is_foreign)
+            elif isinstance(news, CancelNews):
+                machine.cancel(now)
+            elif isinstance(news, StepNews) and _is_outcome(ledger, news):
+                self._complete(machine, news, now)
+            if machine.next_number > number:
+                self._sources[number] = news_id
+        self._update_steps(machine)
+        for step in self._steps.values():
+            if step.position in ledger.inbox:
+                self._check_repetition(step, ledger)
+        return machine
+
+    async def _replayed(self, ledger: Ledger, now: float) -> Machine:
+        self.close()
+        self._steps = {}
+        journal = ledger.journal
+        start = ledger.inbox.get(START)
+        if isinstance(start, StartNews):
+            journal = [Event(0, now, "start", start.name, body=start.body)]
+            self._sources[0] = START
+        environment = self._worker.environment
+        self.machine = Machine(self._run, environment, journal, is_silent=self._is_silent)
+        await take_turns(self.machine.replay(), self._worker.replaying)
+        self._update_steps(self.machine)
+        return self.machine
+
+    def _complete(self, machine: Machine, news: StepNews, now: float) -> None:
+        step = self._steps.get(news.position)
+        error = None if step is None else self._worker.errors.pop(step.key, None)
+        machine.complete(news.position, StepOutcome(news.body, error), now)
+
+    def _update_steps(self, machine: Machine) -> None:
+        machine.take_cancelled()
+        self._steps = {it: step for it, step in self._steps.items() if machine.is_open(it)}
+        self._steps |= {step.position: step for step in machine.take_steps()}
+
+    def _check_repetition(self, step: Step, ledger: Ledger) -> None:
+        """Raise `RunStuck` unless a step that has ended without an outcome may start again."""
+        news = _news_of_open_step(ledger, step.position)
+        if news is None:
+            return
+        if news.fate == "unstorable" and self._worker.opened_at <= news.at:
+            raise RunStuck(self._run, news.body)
+        if news.fate == "refused" and step.key in self._worker.refused and not _is_retried(ledger):
+            raise RunStuck(self._run, news.body)
+        if _losses(ledger, news) >= _MAX_LOSSES:
+            raise RunStuck(
+                self._run,
+                f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
+                "be the cause; mend that, then send the run any signal to try again, or cancel it",
+            )
+
+    # ------------------------------------------------------------ timers
+
+    async def _are_timers_held(self, machine: Machine, ledger: Ledger, now: float) -> bool:
+        due = machine.timers.next_due()
+        if due is None or due > now:
+            return False
+        ended = [news for news in ledger.inbox.values() if isinstance(news, StepNews)]
+        had_turn = any(news.has_waited or news.at < now - _DOWNTIME for news in ended)
+        delays = 0 if ledger.last is None else ledger.last.timer_delays
+        waits_for_new_steps = not had_turn and delays < _MAX_TIMER_DELAYS
+
+        running = [it for it in self._steps if it in ledger.in_flight and it not in ledger.inbox]
+        has_new_steps = len(running) < len(self._steps)
+        if has_new_steps and waits_for_new_steps and (ended or due == now):
+            return True
+        if not running:
+            return False
+        reader = await WorkflowReader.of(self._worker.connection, self._run)
+        pending = await reader.pending_steps()
+        for position in running:
+            step = pending.get(position)
+            if step is None or _blocks(step, due):  # None: its outcome is on its way
+                return True
+            if waits_for_new_steps and _is_about_to_begin(step, now):
+                return True
+        return False
+
+    # ------------------------------------------------------------ the decision
+
+    def _conclude(self, machine: Machine, ledger: Ledger, now: float, *, is_held: bool) -> Decision:
+        while True:  # a step that cannot travel has its outcome at once, and others may follow
+            self._update_steps(machine)
+            number = machine.next_number
+            started = self._orders(machine, ledger, now)
+            if machine.next_number == number:
+                break
+        cancelled = [
+            position
+            for position, step in ledger.in_flight.items()
+            if position not in self._steps and position not in ledger.inbox
+            if not step.is_cancelled
+        ]
+        has_ended = machine.outcome is not None
+        alarm = None if has_ended else machine.timers.next_due()
+        delays = 0
+        if is_held and alarm is not None and alarm <= now:
+            alarm = now + min(max((now - alarm) / 2, _SHORTEST_HOLD), _LONGEST_HOLD)
+            delays = bool(started) + (0 if ledger.last is None else ledger.last.timer_delays)
+        return Decision(
+            at=now,
+            taken=list(ledger.inbox),
+            events=[self._decided(event, ledger) for event in machine.take_events()],
+            cancelled=cancelled,
+            started=started,
+            alarm=alarm,
+            timer_delays=delays,
+            waits=[wait.describe() for wait in machine.waits()],
+            ending=machine.ending,
+            again=machine.again,
+            unread=[event.number for event in machine.unread()] if has_ended else [],
+        )
+
+    def _orders(self, machine: Machine, ledger: Ledger, now: float) -> list[StepOrder]:
+        """Choose the steps to start. What has no room waits for a later decision."""
+        running = {it: step for it, step in ledger.in_flight.items() if it not in ledger.inbox}
+        if any(step.is_cancelled or it not in self._steps for it, step in running.items()):
+            return []
+        room = _ROOM - sum(step.size for step in running.values())
+        orders: list[StepOrder] = []
+        for step in self._steps.values():
+            if step.position in running or not machine.is_open(step.position):
+                continue
+            try:
+                order = self._order(step, ledger)
+            except Unencodable as error:
+                died = Died(Unencodable(step.text, error.reason))
+                body = self._worker.environment.programs.values.dumps_exit(died)
+                machine.complete(step.position, StepOutcome(body), now)
+                continue
+            room -= order.size
+            if room < 0:
+                break
+            orders.append(order)
+        return orders
+
+    def _order(self, step: Step, ledger: Ledger) -> StepOrder:
+        operation = self._worker.travel.dumps(step.operation)
+        order = StepOrder(step.position, step.key, step.text, operation, step.trace)
+        news = _news_of_open_step(ledger, step.position)
+        if news is None:
+            return order
+        unstorable_at = news.at if news.fate == "unstorable" else 0.0
+        return order._replace(losses=_losses(ledger, news), unstorable_at=unstorable_at)
+
+    def _decided(self, event: Event, ledger: Ledger) -> DecidedEvent:
+        source = self._sources.get(event.number, "")
+        if event.number < len(ledger.journal):
+            source = IN_JOURNAL
+        # The texts of the arguments would be a third copy of them, in a payload of limited size.
+        reaction = Reaction.loads(event.reaction)
+        reaction.begun = {it: each._replace(arguments=None) for it, each in reaction.begun.items()}
+        body = "" if source else event.body
+        return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
+
+
+def _news_of_open_step(ledger: Ledger, position: str) -> StepNews | None:
+    """After an `Again`, news at this position can be of a cancelled step of the earlier call."""
+    news = ledger.inbox.get(position)
+    if isinstance(news, StepNews) and not ledger.in_flight[position].is_cancelled:
+        return news
+    return None
+
+
+def _is_outcome(ledger: Ledger, news: StepNews) -> bool:
+    return news.fate == "outcome" and _news_of_open_step(ledger, news.position) is not None
+
+
+def _is_retried(ledger: Ledger) -> bool:
+    """Tell whether somebody asks for another attempt, as any signal or the cancellation does."""
+    return any(isinstance(news, SignalNews | CancelNews) for news in ledger.inbox.values())
+
+
+def _losses(ledger: Ledger, news: StepNews) -> int:
+    losses = ledger.in_flight[news.position].losses + (news.fate == "lost")
+    return 0 if losses >= _MAX_LOSSES and _is_retried(ledger) else losses
+
+
+def _blocks(step: PendingStep, due: float) -> bool:
+    """Tell whether a step has kept its event loop from a turn since a timer became due."""
+    if not step.has_worker:
+        return False
+    if step.heartbeat is None or step.heartbeat.phase == "first turn":
+        return step.heartbeat is not None
+    blocked_for = step.heartbeat.blocked_for
+    return blocked_for > _BLOCKED and step.heartbeat_at - blocked_for < due
+
+
+def _is_about_to_begin(step: PendingStep, now: float) -> bool:
+    if step.has_worker:
+        return step.heartbeat is None or step.heartbeat.phase == "queued"
+    return step.attempt == 1 and step.scheduled_at > now - _DOWNTIME

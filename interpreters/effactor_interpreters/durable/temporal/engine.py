@@ -1,0 +1,438 @@
+"""`TemporalEngine`: the runs of one task queue. Any number of processes may perform them."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import time
+from collections import Counter
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final, final
+
+from temporalio.api.workflowservice import v1 as service
+from temporalio.client import WorkflowExecutionStatus, WorkflowFailureError
+from temporalio.common import WorkflowIDReusePolicy
+from temporalio.exceptions import ApplicationError, TerminatedError, WorkflowAlreadyStartedError
+from temporalio.service import RPCError, RPCStatusCode
+
+from effactor._quoting import error_text, quoted
+from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor.programs._exits import Died, Interrupted
+from effactor_interpreters.durable.driver import take_turns
+from effactor_interpreters.durable.engine import RunStatus, StartedRun, check_run, not_failed
+from effactor_interpreters.durable.events import Event, to_json
+from effactor_interpreters.durable.machine import DAMAGED
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
+from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
+from effactor_interpreters.durable.temporal.history import WorkflowReader
+from effactor_interpreters.durable.temporal.ledger import (
+    CancelNews,
+    RestartOrder,
+    SignalNews,
+    StartNews,
+)
+from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
+from effactor_interpreters.durable.temporal.worker import TemporalWorker
+from effactor_interpreters.durable.travel import Travel
+
+if TYPE_CHECKING:
+    from temporalio.client import Client, WorkflowExecution
+    from temporalio.common import RawValue
+
+    from effactor_interpreters.durable.engine import Environment, State
+    from effactor_interpreters.durable.machine import Machine
+    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.temporal.ledger import Ledger
+    from effactor_interpreters.storage.store import Store
+
+# Any other status counts as failed.
+_STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
+    WorkflowExecutionStatus.RUNNING: "running",
+    WorkflowExecutionStatus.CONTINUED_AS_NEW: "running",
+    WorkflowExecutionStatus.COMPLETED: "succeeded",
+    WorkflowExecutionStatus.CANCELED: "cancelled",
+    WorkflowExecutionStatus.TERMINATED: "cancelled",
+}
+_RUNNING: Final = "ExecutionStatus = 'Running'"
+_ALL: Final = "ExecutionStatus != 'ContinuedAsNew'"
+# Seconds between two looks at a run for which a caller waits, to see whether it is stuck.
+_FIRST_LOOK: Final = 1.0
+_LONGEST_LOOK: Final = 30.0
+_LOOK_GROWTH: Final = 1.5
+_LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists a run
+
+
+@final
+class TemporalEngine:
+    """The `Engine` on Temporal."""
+
+    default_store: Final = None
+
+    def __init__(self, environment: Environment, where: str | Client, queue: str | None) -> None:
+        self._environment = environment
+        self._connection = TemporalConnection(where, queue)
+        self._worker: TemporalWorker | None = None
+        self._review: asyncio.Task[None] | None = None
+        self._awaited = Counter[str]()
+
+    # ------------------------------------------------------------ the worker
+
+    async def open(self) -> None:
+        """Start a worker, if the server has the namespace."""
+        async with self._connection.client(CONNECT_TIMEOUT) as client:
+            request = service.DescribeNamespaceRequest(namespace=self._connection.namespace)
+            await client.workflow_service.describe_namespace(request)
+        travel = Travel(self._environment.programs)
+        state = WorkerState(self._environment, self._connection, travel, time.time())
+        worker = TemporalWorker(client, state, self._awaited)
+        try:
+            await worker.started()
+        except BaseException:
+            worker.leave()
+            raise
+        self._worker = worker
+        self._review = asyncio.create_task(self._review_runs(state))
+
+    async def suspend(self, grace_period: float) -> None:
+        """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
+        if self._worker is None:
+            return
+        self._worker.leave()
+        try:
+            if grace_period > 0 and (steps := self._worker.step_tasks()):
+                await asyncio.wait(steps, timeout=grace_period)
+        finally:
+            self.interrupt()
+
+    def interrupt(self) -> None:
+        """Start no more steps, and cancel those in flight now."""
+        if self._worker is None or self._review is None:
+            return
+        self._worker.leave()
+        for task in self._review, *self._worker.step_tasks():
+            if not task.cancelling():
+                task.cancel()
+
+    async def close(self, *, is_orderly: bool) -> None:  # noqa: ARG002 - Temporal counts crashes
+        """Wait until the worker has reported its last outcomes, and has ended."""
+        if self._worker is None or self._review is None:
+            return
+        self.interrupt()
+        try:
+            await asyncio.wait([self._review, *self._worker.step_tasks()])
+            await self._worker.close()
+        finally:
+            self._worker = None
+
+    def machines(self) -> list[Machine]:
+        """List the runs that are in memory."""
+        worker = self._worker
+        return [] if worker is None else worker.machines()
+
+    async def _review_runs(self, state: WorkerState) -> None:
+        """Find the waiting runs that this code makes stuck, or whose timers it changes."""
+        reviewed: set[str] = set()
+        for pause in 0, _LISTING_DELAY:
+            await asyncio.sleep(pause)
+            try:
+                for each in await self._list(_RUNNING):
+                    if each.id not in reviewed and each.start_time.timestamp() < state.opened_at:
+                        reviewed.add(each.id)
+                        await self._wake_if_changed(each.id, state)
+            except StoreFailed as error:
+                LOG.warning("changed timers count only from the next event of a run: %s", error)
+
+    async def _wake_if_changed(self, run: str, state: WorkerState) -> None:
+        decider = Decider(run, state, is_silent=True)
+        try:
+            reader = await WorkflowReader.of(self._connection, run)
+            ledger = await _checked_ledger(reader)
+            if ledger.last is None or ledger.inbox:
+                return  # a decision is on its way
+            with suppress(RunStuck):
+                machine = await decider.feed(ledger, time.time())
+                if machine.timers.next_due() == ledger.last.alarm:
+                    return
+            async with self._connection.workflow(run) as handle:
+                await handle.signal("effactor: new code", payload_of("null", only_wakes=True))
+        except (LookupError, RunStuck):
+            return  # it has ended, or no worker can read it
+        finally:
+            decider.close()
+
+    # ------------------------------------------------------------ starts and ends
+
+    async def start(self, run: str, call: ProgramCall) -> StartedRun:
+        """Start a run, unless this id has one."""
+        memo = {"call": call.text, "digest": call.digest}
+        policy = WorkflowIDReusePolicy.REJECT_DUPLICATE
+        if await self._start_workflow(run, call.name, payload_of(call.body), memo, policy):
+            return StartedRun(call.text, call.digest)
+        found = await self._connection.describe(run)
+        if found.task_queue != self._connection.queue:
+            return StartedRun(f"a run of the task queue {quoted(found.task_queue)}", "")
+        memo = dict(await found.memo())
+        text = str(memo.get("call", "a workflow that Durable has not started"))
+        return StartedRun(text, str(memo.get("digest")), _state_of(found) == "failed")
+
+    async def _start_workflow(
+        self,
+        run: str,
+        name: str,
+        argument: RawValue,
+        memo: dict[str, Any],
+        policy: WorkflowIDReusePolicy,
+    ) -> bool:
+        queue = self._connection.queue
+        try:
+            async with self._connection.client() as client:
+                await client.start_workflow(
+                    name, argument, id=run, task_queue=queue, id_reuse_policy=policy, memo=memo
+                )
+        except WorkflowAlreadyStartedError:
+            return False
+        return True
+
+    async def restart(self, run: str, at: int | None) -> None:
+        """Continue a failed run, in a new workflow that copies the journal of the failed one."""
+        reader = await WorkflowReader.of(self._connection, run)
+        found = reader.description
+        if _state_of(found) != "failed":
+            raise not_failed(run, (await self.status(run)).state)
+        events = await reader.failed_journal()
+        seed = self._environment.system.world.identity()
+        order = RestartOrder(found.run_id, at, seed, max(time.time(), events[-1].at))
+        plan_restart(run, events, at, seed=seed, now=order.now)  # to refuse now
+        argument = payload_of(to_json(order), is_restart=True)
+        memo = dict(await found.memo())
+        policy = WorkflowIDReusePolicy.ALLOW_DUPLICATE_FAILED_ONLY
+        if not await self._start_workflow(run, found.workflow_type, argument, memo, policy):
+            raise not_failed(run, "running")  # another operator was quicker
+
+    async def result(self, run: str) -> str:
+        """Wait for the encoded exit of a run."""
+        worker = self._worker
+        ended = asyncio.create_task(self._exit_body(run))
+        awaited: list[asyncio.Future[Any]] = [ended] if worker is None else [ended, worker.ended]
+        pause = _FIRST_LOOK
+        self._awaited[run] += 1
+        try:
+            while True:
+                await asyncio.wait(awaited, timeout=pause, return_when=asyncio.FIRST_COMPLETED)
+                if ended.done():
+                    return ended.result()
+                if worker is not None and worker.ended.done():
+                    raise RunSuspended(run)
+                await self._raise_if_stuck(run)
+                pause = min(pause * _LOOK_GROWTH, _LONGEST_LOOK)
+        finally:
+            self._awaited[run] -= 1
+            if not self._awaited[run]:
+                del self._awaited[run]
+            if not ended.cancel():
+                ended.exception()  # or asyncio would log it
+
+    async def _exit_body(self, run: str) -> str:
+        values = self._environment.programs.values
+        try:
+            async with self._connection.workflow(run, seconds=None) as handle:
+                return text_in(await handle.result())
+        except WorkflowFailureError as error:
+            if isinstance(error.cause, ApplicationError) and error.cause.details:
+                return json.dumps(error.cause.details[0])
+            if _state_of(await self._connection.describe(run)) == "cancelled":
+                return values.dumps_exit(Interrupted())
+            defect = RuntimeError(f"Temporal has ended the run: {error.cause}")
+            return values.dumps_exit(Died(defect))
+
+    async def _raise_if_stuck(self, run: str) -> None:
+        reader = await WorkflowReader.of(self._connection, run)
+        reason = await reader.stuck_reason()
+        if not reason:
+            return
+        if self._worker is None or reader.has_failing_task:
+            raise RunStuck(run, reason)
+        # Another worker may have said so, perhaps one that this one has replaced.
+        if (error := self._worker.misfit_of(reader.description)) is not None:
+            raise error
+
+    # ------------------------------------------------------------ signals and cancellations
+
+    async def signal(self, run: str, name: str, body: str) -> bool:
+        """Store a signal; return False if the run has ended."""
+        if _state_of(await self._connection.describe(run)) == "running":
+            with suppress(LookupError):
+                async with self._connection.workflow(run) as handle:
+                    await handle.signal(name, SignalNews(name, body).payload())
+                return True
+        return False
+
+    async def cancel(self, run: str) -> bool:
+        """Store a cancellation; return False if the run has ended."""
+        if _state_of(await self._connection.describe(run)) == "running":
+            with suppress(LookupError):
+                async with self._connection.workflow(run) as handle:
+                    await handle.cancel()
+                return True
+        return False
+
+    async def abandon(self, run: str) -> bool:
+        """Terminate a run if it is stuck; return whether it was."""
+        status = await self.status(run)
+        if status.state == "stuck":
+            async with self._connection.workflow(run) as handle:
+                await handle.terminate(status.reason, reason="it was stuck, and cancelled by force")
+        return status.state == "stuck"
+
+    # ------------------------------------------------------------ reading
+
+    def _query(self, condition: str) -> str:
+        return f"TaskQueue = {json.dumps(self._connection.queue)} AND {condition}"
+
+    async def _list(self, condition: str) -> list[WorkflowExecution]:
+        """List workflows, the oldest first. A run that was restarted has several."""
+        async with self._connection.client(None) as client:
+            found = [each async for each in client.list_workflows(self._query(condition))]
+        return sorted(found, key=lambda each: each.start_time)
+
+    async def status(self, run: str) -> RunStatus:
+        """Return the status of a run."""
+        reader = await WorkflowReader.of(self._connection, run)
+        found = reader.description
+        state = _state_of(found)
+        changed = found.close_time or found.start_time
+        waits: list[str] = []
+        reason = ""
+        if state == "running":
+            reason = await reader.stuck_reason()
+            if reason:
+                state = "stuck"
+            elif (last := await reader.last_decision()) is not None:
+                waits = last.waits
+                changed = changed.fromtimestamp(last.at, changed.tzinfo)
+        elif state == "failed" or found.status == WorkflowExecutionStatus.TERMINATED:
+            reason = await self._reason_of_end(run, found.run_id)
+        call = str(await found.memo_value("call", found.workflow_type))
+        return RunStatus(run, call, state, found.start_time, changed, tuple(waits), reason)
+
+    async def _reason_of_end(self, run: str, execution: str) -> str:
+        try:
+            async with self._connection.workflow(run, execution) as handle:
+                await handle.result(follow_runs=False)
+        except WorkflowFailureError as error:
+            cause = error.cause
+            if isinstance(cause, ApplicationError) and cause.details:
+                return str(cause.details[-1])
+            return cause.message if isinstance(cause, TerminatedError) else str(cause)
+        return ""
+
+    async def statuses(self, state: State | None) -> list[RunStatus]:
+        """Return the status of each run in a state, or of all; the oldest first."""
+        listed = await self._list(_RUNNING if state in {"running", "stuck"} else _ALL)
+        found: list[RunStatus] = []
+        for run in dict.fromkeys(each.id for each in listed):
+            with suppress(LookupError):  # deleted meanwhile
+                found.append(await self.status(run))
+        return [each for each in found if state in {None, each.state}]
+
+    async def counts(self) -> dict[str, int]:
+        """Count the workflows in each state, with one request. Stuck runs count as running."""
+        async with self._connection.client() as client:
+            counted = await client.count_workflows(self._query(f"{_ALL} GROUP BY ExecutionStatus"))
+        found: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
+        for group in counted.groups:
+            status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
+            found[_STATES.get(status, "failed")] += group.count
+        return found
+
+    async def check(self, *, checks_actors: bool) -> dict[str, RunStuck]:
+        """Replay the unfinished runs; return the errors by id."""
+        stuck: dict[str, RunStuck] = {}
+        for each in await self._list(_RUNNING):
+            try:
+                await self._check(each.id, checks_actors=checks_actors)
+            except RunStuck as error:
+                stuck[each.id] = error
+            except LookupError:
+                continue  # it has ended, and was deleted
+        return stuck
+
+    async def _check(self, run: str, *, checks_actors: bool) -> None:
+        reader = await WorkflowReader.of(self._connection, run)
+        if _state_of(reader.description) != "running":
+            return
+        journal = _journal_with_news(await _checked_ledger(reader), time.time())
+        slices = check_run(run, self._environment, journal, [], checks_actors=checks_actors)
+        await take_turns(slices, asyncio.Lock())
+
+    async def prune(self, seconds: float, store: Store | None) -> int:
+        """Have old ended runs deleted, and delete old replies; return the number of runs."""
+        before = time.time() - seconds
+        listed = await self._list(_ALL)
+        latest = {each.id: each for each in listed}
+        old = {run for run, it in latest.items() if _closed_at(it) <= before}
+        for each in listed:
+            if each.id in old:
+                await self._delete(each)
+        # An unfinished run may repeat any message that it has sent, and so may a restarted one.
+        kept = (it for it in listed if it.id not in old)
+        open_runs = (it for it in kept if _state_of(latest[it.id]) in {"running", "failed"})
+        until = min([before, *(each.start_time.timestamp() for each in open_runs)])
+        while store is not None and await store.prune(until):
+            pass
+        return len(old)
+
+    async def _delete(self, workflow: WorkflowExecution) -> None:
+        request = service.DeleteWorkflowExecutionRequest(
+            namespace=self._connection.namespace, workflow_execution=workflow.raw_info.execution
+        )
+        async with self._connection.client() as client:
+            try:
+                await client.workflow_service.delete_workflow_execution(request, retry=True)
+            except RPCError as error:
+                if error.status != RPCStatusCode.NOT_FOUND:  # Temporal was deleting it already
+                    raise
+
+
+def _state_of(workflow: WorkflowExecution) -> State:
+    return _STATES.get(workflow.status, "failed")
+
+
+def _closed_at(workflow: WorkflowExecution) -> float:
+    return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
+
+
+async def _checked_ledger(reader: WorkflowReader) -> Ledger:
+    """Read a ledger with its whole journal; raise `RunStuck` for a history that is not ours."""
+    try:
+        ledger = await reader.ledger()
+        if ledger.restart is not None:
+            ledger.journal = await reader.restarted_journal(ledger.restart)
+    except StoreFailed:
+        raise
+    except Exception as error:  # a codec may raise anything
+        if type(error) is LookupError:
+            raise
+        reason = f"it causes {error_text(error)}; {DAMAGED}"
+        raise RunStuck(reader.description.id, reason) from None
+    return ledger
+
+
+def _journal_with_news(ledger: Ledger, now: float) -> list[Event]:
+    """Add the news as events that are not settled. A foreign signal can make no run stuck."""
+    journal = list(ledger.journal)
+    for news in ledger.inbox.values():
+        number = len(journal)
+        if isinstance(news, StartNews):
+            journal.append(Event(number, now, "start", news.name, body=news.body))
+        elif isinstance(news, CancelNews):
+            journal.append(Event(number, now, "cancel"))
+        elif isinstance(news, SignalNews):
+            if not news.is_foreign:
+                journal.append(Event(number, now, "signal", news.name, body=news.body))
+        elif news.fate == "outcome" and not ledger.in_flight[news.position].is_cancelled:
+            journal.append(Event(number, now, "step", news.position, body=news.body))
+    return journal

@@ -1,0 +1,302 @@
+"""`WorkflowReader`: reads a workflow from outside, so that no worker is needed."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, final
+
+from temporalio.api.enums.v1 import EventType, PendingActivityState
+from temporalio.api.workflowservice.v1 import GetWorkflowExecutionHistoryReverseRequest
+from temporalio.common import RawValue
+from temporalio.converter import ActivitySerializationContext, WorkflowSerializationContext
+
+from effactor._quoting import quoted
+from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.temporal.ledger import (
+    COPY_JOURNAL,
+    DECIDE,
+    STEP,
+    Decision,
+    Ledger,
+    StepNews,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Sequence
+
+    from temporalio.api.common.v1 import Payload
+    from temporalio.api.history.v1 import HistoryEvent
+    from temporalio.client import WorkflowExecutionDescription
+    from temporalio.converter import DataConverter
+
+    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.temporal.connection import TemporalConnection
+    from effactor_interpreters.durable.temporal.ledger import RestartOrder
+
+STUCK: Final = "RunStuck"  # the type of the failure of a worker whose code does not fit
+_LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
+_EVENTS_AT_ONCE: Final = 200  # between two turns of the event loop
+_LATEST_EVENTS: Final = 30
+_UNLUCKY: Final = 3  # attempts of a workflow task that may fail because its worker is only slow
+
+StepPhase = Literal["queued", "first turn", "waiting"]
+
+
+class Heartbeat(NamedTuple):
+    """What the worker of a step says about it.
+
+    Attributes:
+        phase: "queued" before it begins, and "waiting" once it has let the event loop run.
+        blocked_for: The seconds for which that event loop has had no turn.
+    """
+
+    phase: StepPhase
+    blocked_for: float
+
+
+class PendingStep(NamedTuple):
+    """The activity of a step, as the server knows it.
+
+    Attributes:
+        has_worker: Whether a worker has taken it.
+        attempt: From 1.
+        scheduled_at: When the workflow has asked for it.
+        heartbeat: The latest one.
+        heartbeat_at: Its time.
+    """
+
+    has_worker: bool
+    attempt: int
+    scheduled_at: float
+    heartbeat: Heartbeat | None
+    heartbeat_at: float
+
+
+class _Scheduled(NamedTuple):
+    name: str
+    id: str
+
+
+@final
+class WorkflowReader:
+    """Reads one workflow of a run.
+
+    Attributes:
+        description: As it was when this object was made.
+    """
+
+    def __init__(
+        self,
+        connection: TemporalConnection,
+        converter: DataConverter,
+        description: WorkflowExecutionDescription,
+    ) -> None:
+        self.description: Final = description
+        self._connection = connection
+        self._converter = converter
+
+    @classmethod
+    async def of(
+        cls, connection: TemporalConnection, run: str, execution: str | None = None
+    ) -> Self:
+        """Find a workflow of a run, by default its latest; or raise `LookupError`."""
+        description = await connection.describe(run, execution)
+        async with connection.client() as client:
+            return cls(connection, client.data_converter, description)
+
+    # ------------------------------------------------------------ the history
+
+    async def ledger(self) -> Ledger:
+        """Add up the history, with the news that no worker has seen yet."""
+        ledger = Ledger()
+        scheduled: dict[int, _Scheduled] = {}  # by the id of the event
+        found = self.description
+        async with self._connection.workflow(found.id, found.run_id, None) as handle:
+            async for event in handle.fetch_history_events():
+                if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
+                    inputs = event.workflow_execution_started_event_attributes.input.payloads
+                    ledger = Ledger.of_inputs(found.workflow_type, await self._decoded(inputs))
+                else:
+                    await self._add(event, ledger, scheduled)
+                if event.event_id % _EVENTS_AT_ONCE == 0:
+                    await asyncio.sleep(0)
+        return ledger
+
+    async def _add(
+        self, event: HistoryEvent, ledger: Ledger, scheduled: dict[int, _Scheduled]
+    ) -> None:
+        match event.event_type:
+            case EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
+                signal = event.workflow_execution_signaled_event_attributes
+                values = await self._decoded(signal.input.payloads)
+                ledger.receive_signal(signal.signal_name, values)
+            case EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED:
+                ledger.receive_cancellation()
+            case EventType.EVENT_TYPE_MARKER_RECORDED:
+                if (decision := await self._decision_in_marker(event)) is not None:
+                    ledger.apply(decision)
+            case EventType.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
+                task = event.activity_task_scheduled_event_attributes
+                scheduled[event.event_id] = _Scheduled(task.activity_type.name, task.activity_id)
+            case EventType.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
+                completed = event.activity_task_completed_event_attributes
+                activity = scheduled.pop(completed.scheduled_event_id)
+                [result] = await self._decoded(completed.result.payloads, activity)
+                _add_result(ledger, activity, result)
+            case (
+                EventType.EVENT_TYPE_ACTIVITY_TASK_TIMED_OUT
+                | EventType.EVENT_TYPE_ACTIVITY_TASK_FAILED
+                | EventType.EVENT_TYPE_ACTIVITY_TASK_CANCELED
+            ):
+                ended = getattr(event, str(event.WhichOneof("attributes")))
+                activity = scheduled.pop(ended.scheduled_event_id)
+                if activity.name == STEP:
+                    timeout = event.activity_task_timed_out_event_attributes.failure
+                    details = timeout.timeout_failure_info.last_heartbeat_details.payloads
+                    heartbeat = await self._decoded(details, activity, are_raw=False)
+                    ledger.receive_step(StepNews.of_timeout(activity.id, heartbeat))
+            case _:
+                pass
+
+    async def _decision_in_marker(self, event: HistoryEvent) -> Decision | None:
+        marker = event.marker_recorded_event_attributes
+        if marker.marker_name != _LOCAL_ACTIVITY or "result" not in marker.details:
+            return None
+        payloads = marker.details["result"].payloads
+        [result] = await self._decoded(payloads, _Scheduled(DECIDE, DECIDE), is_local=True)
+        return Decision.of_result(result)
+
+    async def _decoded(
+        self,
+        payloads: Sequence[Payload],
+        activity: _Scheduled | None = None,
+        *,
+        is_local: bool = False,
+        are_raw: bool = True,
+    ) -> list[Any]:
+        """Decode payloads of the workflow or an activity; a codec may have a key for each."""
+        found = self.description
+        namespace = self._connection.namespace
+        context: Any = WorkflowSerializationContext(namespace=namespace, workflow_id=found.id)
+        if activity is not None:
+            context = ActivitySerializationContext(
+                namespace=namespace,
+                workflow_id=found.id,
+                workflow_type=found.workflow_type,
+                activity_type=activity.name,
+                activity_id=activity.id,
+                activity_task_queue=found.task_queue,
+                is_local=is_local,
+            )
+        hints: list[type] | None = [RawValue] * len(payloads) if are_raw else None
+        return await self._converter.with_context(context).decode(payloads, hints)
+
+    async def last_decision(self) -> Decision | None:
+        """Return the latest decision. Mostly, only the end of the history is read."""
+        remote_results: dict[int, HistoryEvent] = {}  # by the id of the event that scheduled it
+        async for event in self._events_backwards():
+            decision = None
+            if event.event_type == EventType.EVENT_TYPE_MARKER_RECORDED:
+                decision = await self._decision_in_marker(event)
+            elif event.event_type == EventType.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
+                completed = event.activity_task_completed_event_attributes
+                remote_results[completed.scheduled_event_id] = event
+            elif event.event_id in remote_results:
+                result = remote_results[event.event_id].activity_task_completed_event_attributes
+                if event.activity_task_scheduled_event_attributes.activity_id == DECIDE:
+                    activity = _Scheduled(DECIDE, DECIDE)
+                    [value] = await self._decoded(result.result.payloads, activity)
+                    decision = Decision.of_result(value)
+            if decision is not None:
+                return decision
+        return None
+
+    async def _events_backwards(self) -> AsyncIterator[HistoryEvent]:
+        request = GetWorkflowExecutionHistoryReverseRequest(
+            namespace=self._connection.namespace,
+            execution=self.description.raw_info.execution,
+            maximum_page_size=_LATEST_EVENTS,
+        )
+        while True:
+            async with self._connection.client() as client:
+                service = client.workflow_service
+                page = await service.get_workflow_execution_history_reverse(request, retry=True)
+            for event in page.history.events:
+                yield event
+            if not page.next_page_token:
+                return
+            request.next_page_token = page.next_page_token
+
+    # ------------------------------------------------------------ restarts
+
+    async def failed_journal(self) -> list[Event]:
+        """Return the journal of a failed workflow, with its end."""
+        ledger = await self.ledger()
+        last = ledger.last
+        if last is None or last.ending is None or last.ending.state != "failed":
+            raise ValueError(
+                f"restart: the run {quoted(self.description.id)} has not failed in its program, "
+                "but was ended by Temporal; start a run with another id"
+            )
+        return [*ledger.journal, last.ending.as_event(len(ledger.journal), last.at)]
+
+    async def restarted_journal(self, order: RestartOrder) -> list[Event]:
+        """Return the journal with which this workflow continues a failed one."""
+        run = self.description.id
+        failed = await WorkflowReader.of(self._connection, run, order.execution)
+        events = await failed.failed_journal()
+        plan = plan_restart(run, events, order.at, seed=order.seed, now=order.now)
+        return plan.applied_to(events)
+
+    # ------------------------------------------------------------ what is pending
+
+    async def pending_steps(self) -> dict[str, PendingStep]:
+        """Return the activities of steps that have not ended, by position."""
+        found: dict[str, PendingStep] = {}
+        for each in self.description.raw_description.pending_activities:
+            activity = _Scheduled(each.activity_type.name, each.activity_id)
+            details = await self._decoded(each.heartbeat_details.payloads, activity, are_raw=False)
+            found[each.activity_id] = PendingStep(
+                each.state != PendingActivityState.PENDING_ACTIVITY_STATE_SCHEDULED,
+                each.attempt,
+                each.scheduled_time.ToNanoseconds() / 1e9,
+                Heartbeat(*details) if len(details) == len(Heartbeat._fields) else None,
+                each.last_heartbeat_time.ToNanoseconds() / 1e9,
+            )
+        return found
+
+    async def stuck_reason(self) -> str:
+        """Return why the last worker that has tried could not continue the run; or nothing."""
+        pending = self.description.raw_description
+        for each in pending.pending_activities:
+            failure = each.last_failure.application_failure_info
+            # One refusal says little while old and new workers share the queue.
+            if failure.type == STUCK and each.attempt > _UNLUCKY:
+                activity = _Scheduled(each.activity_type.name, each.activity_id)
+                [reason] = await self._decoded(failure.details.payloads, activity, are_raw=False)
+                return str(reason)
+        return await self._failure_of_workflow_task() if self.has_failing_task else ""
+
+    @property
+    def has_failing_task(self) -> bool:
+        """Whether the workflow itself fails again and again, whatever the code of the programs."""
+        return self.description.raw_description.pending_workflow_task.attempt > _UNLUCKY
+
+    async def _failure_of_workflow_task(self) -> str:
+        """Say why Temporal cannot run the workflow at all: its codec has failed, for example."""
+        async for event in self._events_backwards():
+            if event.event_type == EventType.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
+                break
+            if message := event.workflow_task_failed_event_attributes.failure.message:
+                return f"Temporal cannot run its workflow: {json.dumps(message)}"
+        return ""
+
+
+def _add_result(ledger: Ledger, activity: _Scheduled, result: RawValue) -> None:
+    if activity.name == STEP:
+        ledger.receive_step(StepNews.of_result(activity.id, result))
+    elif activity.name == COPY_JOURNAL:
+        ledger.receive_page(result)
+    elif (decision := Decision.of_result(result)) is not None:
+        ledger.apply(decision)

@@ -1,0 +1,298 @@
+"""`Ledger`: the news and the decisions of one workflow, added up to the journal of its run.
+
+It knows no program. The workflow keeps one, and `history` makes an equal one from outside.
+
+Invariants:
+
+* News stays in the inbox until a decision has taken it, so a stuck run loses none.
+* A decision names the news that has the body of each event, so no outcome is stored twice.
+
+News and decisions are a file format: they are in the histories of runs.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
+
+from effactor_interpreters.durable.events import Event
+from effactor_interpreters.durable.machine import Ending
+from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from temporalio.common import RawValue
+
+# The names of the activities.
+STEP: Final = "step"
+DECIDE: Final = "decide"
+COPY_JOURNAL: Final = "copy journal"
+
+START: Final = "start"  # the id of the news that starts a run
+IN_JOURNAL: Final = "journal"  # the source of an event that the journal has already
+
+StepFate = Literal["outcome", "interrupted", "lost", "refused", "unstorable"]
+
+
+class StartNews(NamedTuple):
+    """The call of a program."""
+
+    name: str
+    body: str
+
+
+class SignalNews(NamedTuple):
+    """A signal. It is foreign unless `Durable.signal` has sent it."""
+
+    name: str
+    body: str
+    is_foreign: bool = False
+
+    def payload(self) -> RawValue:
+        """Make its payload, to send it or to carry it over an `Again`."""
+        return payload_of(self.body, signal=self.name, is_foreign=self.is_foreign)
+
+
+class CancelNews(NamedTuple):
+    """The cancellation of the run."""
+
+    body: str = ""
+
+
+class StepNews(NamedTuple):
+    """How the activity of a step has ended.
+
+    Attributes:
+        position: Of the step.
+        fate: "outcome"; "interrupted" in order, before or after its beginning; "lost" with its
+            worker; "refused" by a worker whose code cannot perform it; or "unstorable", if it has
+            had its effect, but its outcome cannot be stored.
+        body: The encoded exit; or the reason why it is refused or unstorable.
+        at: When, by the server's clock.
+        has_waited: Whether the event loop had a turn during the step.
+    """
+
+    position: str
+    fate: StepFate
+    body: str = ""
+    at: float = 0.0
+    has_waited: bool = True
+
+    @classmethod
+    def of_result(cls, position: str, result: RawValue) -> Self:
+        """Read the result of an activity. An operator may have written an exit without a label."""
+        label = label_of(result)
+        fate = label.get("fate", "outcome")
+        body = text_in(result) if fate == "outcome" else unpacked(result)
+        return cls(position, fate, body, label.get("at", 0.0), label.get("has_waited", True))
+
+    @classmethod
+    def of_timeout(cls, position: str, heartbeats: Sequence[object]) -> Self:
+        """Read the end of a silent activity. One that was still queued is not to blame."""
+        was_queued = list(heartbeats[:1]) == ["queued"]
+        return cls(position, "interrupted" if was_queued else "lost")
+
+
+News = StartNews | SignalNews | CancelNews | StepNews
+
+
+class DecidedEvent(NamedTuple):
+    """An event of a decision.
+
+    Attributes:
+        source: The id of the news that has its body; `IN_JOURNAL`; or empty if it has it itself.
+        event: With its reaction.
+    """
+
+    source: str
+    event: Event
+
+
+class StepOrder(NamedTuple):
+    """A step for which the workflow is to start an activity.
+
+    Attributes:
+        position: Its place in the run, and the id of the activity.
+        key: Its idempotency key.
+        text: For readers.
+        operation: As `Travel` writes it.
+        trace: The headers of its trace.
+        losses: How often it was lost with its worker.
+        unstorable_at: When its outcome could not be stored; only a younger worker performs it.
+    """
+
+    position: str
+    key: str
+    text: str
+    operation: str
+    trace: dict[str, str]
+    losses: int = 0
+    unstorable_at: float = 0.0
+
+    @property
+    def size(self) -> int:
+        """The bytes that it counts towards the room of a run; Temporal has fields of its own."""
+        return len(self.operation.encode()) + 1_800
+
+
+class Decision(NamedTuple):
+    """What a run does about its news.
+
+    Attributes:
+        at: When, by the server's clock.
+        taken: The ids of the news.
+        events: Those that are new, or newly settled.
+        cancelled: The positions of the steps in flight to cancel.
+        started: The steps to start.
+        alarm: When to decide again, if no news comes.
+        timer_delays: For how many decisions in a row due timers have waited for new steps.
+        waits: What the program waits for, for readers.
+        ending: How the run has ended.
+        again: The call with which it continues.
+        unread: After an end or an `Again`, the events that the program has not received.
+    """
+
+    at: float
+    taken: list[str]
+    events: list[DecidedEvent]
+    cancelled: list[str]
+    started: list[StepOrder]
+    alarm: float | None
+    timer_delays: int
+    waits: list[str]
+    ending: Ending | None
+    again: ProgramCall | None
+    unread: list[int]
+
+    @classmethod
+    def of_result(cls, result: RawValue) -> Decision | None:
+        """Read the result of the activity `DECIDE`; None if its worker has made no decision."""
+        fields = unpacked(result)
+        if fields is None:
+            return None
+        plain = Decision(*fields)
+        return plain._replace(
+            events=[DecidedEvent(source, Event(*event)) for source, event in plain.events],
+            started=[StepOrder(*order) for order in plain.started],
+            ending=None if plain.ending is None else Ending(*plain.ending),
+            again=None if plain.again is None else ProgramCall(*plain.again),
+        )
+
+
+class RestartOrder(NamedTuple):
+    """The input of a workflow that continues a failed one.
+
+    Attributes:
+        execution: Temporal's run id of the failed workflow.
+        at: As for `plan_restart`.
+        seed: As for `plan_restart`.
+        now: As for `plan_restart`.
+    """
+
+    execution: str
+    at: int | None
+    seed: str
+    now: float
+
+
+class InFlight(NamedTuple):
+    """A step that has an activity, until a decision has taken the news of its end."""
+
+    size: int
+    losses: int
+    is_cancelled: bool = False
+
+
+@final
+@dataclass(slots=True)
+class Ledger:
+    """The state of one workflow.
+
+    Attributes:
+        restart: The failed workflow whose journal is still to be copied.
+        journal: The events since the start or the last `Again`, without the end.
+        inbox: The news that no decision has taken, by id; the oldest first.
+        in_flight: By position.
+        decisions: Their number.
+        last: The latest of them, without its events and steps.
+        signals: The number of signals that have come.
+    """
+
+    restart: RestartOrder | None = None
+    journal: list[Event] = field(default_factory=list[Event])
+    inbox: dict[str, News] = field(default_factory=dict[str, News])
+    in_flight: dict[str, InFlight] = field(default_factory=dict[str, InFlight])
+    decisions: int = 0
+    last: Decision | None = None
+    signals: int = 0
+
+    @classmethod
+    def of_inputs(cls, name: str, inputs: Sequence[RawValue]) -> Self:
+        """Begin with the inputs of a workflow: a call and carried signals, or a restart."""
+        if inputs and "is_restart" in label_of(inputs[0]):
+            return cls(RestartOrder(*unpacked(inputs[0])))
+        ledger = cls(inbox={START: StartNews(name, text_in(inputs[0]) if inputs else "null")})
+        for carried in inputs[1:]:
+            ledger.receive_signal(str(label_of(carried).get("signal")), [carried])
+        return ledger
+
+    def snapshot(self) -> Ledger:
+        """Make a copy for another thread, which later news does not change."""
+        return replace(self, inbox=dict(self.inbox))
+
+    def receive_signal(self, name: str, values: Sequence[RawValue]) -> None:
+        """Add a signal. One from Temporal's own tools may have no payload, which means None."""
+        label = label_of(values[0]) if values else {}
+        if "only_wakes" in label:
+            return
+        body = text_in(values[0]) if values else "null"
+        self.signals += 1
+        is_foreign = label.get("is_foreign") is not False
+        self.inbox[f"signal {self.signals}"] = SignalNews(name, body, is_foreign)
+
+    def receive_cancellation(self) -> None:
+        """Add the cancellation."""
+        self.inbox["cancel"] = CancelNews()
+
+    def receive_step(self, news: StepNews) -> None:
+        """Add the end of an activity."""
+        self.inbox[news.position] = news
+
+    def receive_page(self, result: RawValue) -> None:
+        """Add a result of the activity `COPY_JOURNAL`."""
+        events, is_last = unpacked(result)
+        self.journal += [Event(*event) for event in events]
+        if is_last:
+            self.restart = None
+
+    def apply(self, decision: Decision) -> None:
+        """Add a decision. After an `Again`, the inbox has the call and what is carried over."""
+        for source, event in decision.events:
+            if source == IN_JOURNAL:
+                self.journal[event.number] = event._replace(body=self.journal[event.number].body)
+            elif source:
+                self.journal.append(event._replace(body=self.inbox[source].body))
+            else:
+                self.journal.append(event)
+        for news_id in decision.taken:
+            del self.inbox[news_id]
+            self.in_flight.pop(news_id, None)
+        for position in decision.cancelled:
+            self.in_flight[position] = self.in_flight[position]._replace(is_cancelled=True)
+        for order in decision.started:
+            self.in_flight[order.position] = InFlight(order.size, order.losses)
+        self.decisions += 1
+        self.last = decision._replace(taken=[], events=[], started=[])
+        if decision.again is not None:
+            self._begin_again(decision.again, decision.unread)
+
+    def _begin_again(self, call: ProgramCall, unread: list[int]) -> None:
+        inbox: dict[str, News] = {START: StartNews(call.name, call.body)}
+        for number in unread:
+            event = self.journal[number]
+            news = SignalNews(event.key, event.body) if event.kind == "signal" else CancelNews()
+            inbox[f"unread {number}"] = news
+        self.inbox = inbox | self.inbox
+        self.journal = []

@@ -1,0 +1,183 @@
+"""`StepActivity`: performs the steps that Temporal gives to one worker.
+
+It runs in the worker's thread, and only the step itself on the event loop of the system. The
+failure of a step is the result of its activity. The activity itself fails, and Temporal repeats it,
+only if this worker or its store is not ready.
+
+Invariants:
+
+* Heartbeats continue while a step blocks the event loop, so no step is repeated for that.
+* An activity ends only after its step, also if it is cancelled.
+* A step that was scheduled before this worker was started is not performed. The decider looks at
+  it again: this code may not fit the run, or a timeout may be overdue.
+* Steps that were lost several times begin one at a time, so that only the guilty one is blamed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+
+from temporalio import activity
+from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
+
+from effactor._quoting import quoted
+from effactor.errors import StoreFailed, Undecodable
+from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.performer import LOG, OutcomeUnstorable, StepStuck
+from effactor_interpreters.durable.steps import Step
+from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
+from effactor_interpreters.durable.temporal.system_loop import Handover
+
+if TYPE_CHECKING:
+    from temporalio.common import RawValue
+
+    from effactor_interpreters.durable.temporal.decider import WorkerState
+    from effactor_interpreters.durable.temporal.history import StepPhase
+    from effactor_interpreters.durable.temporal.ledger import StepFate
+    from effactor_interpreters.durable.temporal.system_loop import SystemLoop
+
+FIRST_HEARTBEAT: Final = 0.1  # seconds; a due timer waits for it
+HEARTBEAT_INTERVAL: Final = 0.5  # seconds; a step learns by its heartbeats that it is cancelled
+BLOCKED_TOO_LONG: Final = 5.0  # seconds, after which work that has not begun goes to other workers
+_SUSPECT_LOSSES: Final = 2
+_SUSPECT_TURN: Final = 2.0  # seconds for which such a step is the only one
+
+
+class _Performed(NamedTuple):
+    fate: StepFate
+    body: str = ""
+
+
+def not_now(why: str) -> ApplicationError:
+    """Make the error by which a worker hands an activity back. Its text passes no codec."""
+    return ApplicationError(
+        why,
+        type="NotNow",
+        next_retry_delay=timedelta(seconds=1),
+        category=ApplicationErrorCategory.BENIGN,
+    )
+
+
+@final
+class StepActivity:
+    """The activity `STEP`.
+
+    Attributes:
+        is_leaving: Whether no step may begin.
+    """
+
+    def __init__(self, worker: WorkerState, loop: SystemLoop) -> None:
+        self.is_leaving: bool = False
+        self._worker = worker
+        self._loop = loop
+        self._opened = time.monotonic()
+        self._suspects_turn = asyncio.Lock()
+
+    async def perform(self, key: str, operation: RawValue) -> RawValue:
+        """Perform a step; return what `StepNews.of_result` reads."""
+        info = activity.info()
+        label = label_of(operation)
+        began = time.monotonic()
+        if not key.startswith(f"{info.workflow_id}/"):
+            raise ApplicationError("this is not a step of its workflow", non_retryable=True)
+        if self._worker.opened_at <= label.get("unstorable_at", 0):
+            raise not_now("this step waits for a newer worker")
+        performed = _Performed("interrupted")
+        has_waited = True
+        if (info.started_time - info.scheduled_time).total_seconds() < began - self._opened:
+            await _confirm_if_late(info)
+            if label.get("losses", 0) >= _SUSPECT_LOSSES:
+                handover = await self._begin_alone(key, operation)
+            else:
+                handover = self._begin(key, operation)
+            performed = await self._follow(handover)
+            has_waited = handover.has_waited
+        at = info.started_time.timestamp() + time.monotonic() - began
+        if performed.fate == "unstorable":
+            at = max(at, self._worker.opened_at)  # even if the clock of this worker is ahead
+        text = performed.body if performed.fate == "outcome" else to_json(performed.body)
+        return payload_of(text, fate=performed.fate, at=at, has_waited=has_waited)
+
+    def _begin(self, key: str, operation: RawValue) -> Handover[_Performed]:
+        if self.is_leaving:
+            raise not_now("this worker is leaving")
+        return Handover(self._loop, partial(self._perform_in_system, key, operation))
+
+    async def _begin_alone(self, key: str, operation: RawValue) -> Handover[_Performed]:
+        turn = asyncio.create_task(self._suspects_turn.acquire())
+        try:
+            while True:  # at least once: all suspects say "queued" before the first one begins
+                activity.heartbeat("queued", 0.0)
+                await asyncio.sleep(HEARTBEAT_INTERVAL)
+                if turn.done():
+                    break
+            activity.heartbeat("first turn", 0.0)
+            await asyncio.sleep(2 * FIRST_HEARTBEAT)  # until that is sent
+            handover = self._begin(key, operation)
+        except BaseException:
+            if not turn.cancel():
+                self._suspects_turn.release()
+            raise
+        alone = asyncio.create_task(asyncio.wait([handover.result], timeout=_SUSPECT_TURN))
+        alone.add_done_callback(lambda _: self._suspects_turn.release())
+        return handover
+
+    async def _follow(self, handover: Handover[_Performed]) -> _Performed:
+        """Send heartbeats until a step has ended."""
+        pause = FIRST_HEARTBEAT
+        while True:
+            try:
+                await asyncio.wait([handover.result], timeout=pause)
+            except asyncio.CancelledError:
+                handover.cancel()
+            if handover.result.cancelled():
+                return _Performed("interrupted")
+            if handover.result.done():
+                return handover.result.result()
+            blocked_for = self._loop.blocked_for()
+            if blocked_for > BLOCKED_TOO_LONG and handover.take_back():
+                raise not_now("the event loop of this worker is blocked")
+            activity.heartbeat(_phase_of(handover), blocked_for)
+            pause = HEARTBEAT_INTERVAL
+
+    async def _perform_in_system(self, key: str, operation: RawValue) -> _Performed:
+        if self.is_leaving:
+            return _Performed("interrupted")
+        label = label_of(operation)
+        try:
+            decoded = self._worker.travel.loads(text_in(operation))
+            position = key.rpartition("/")[2]
+            step = Step(position, key, decoded, label.get("text", ""), label.get("trace", {}))
+            outcome = await self._worker.environment.performer.perform(step)
+        except OutcomeUnstorable as stuck:
+            return _Performed("unstorable", str(stuck))
+        except (Undecodable, StepStuck) as stuck:
+            self._worker.refused.add(key)
+            return _Performed("refused", str(stuck))
+        except StoreFailed as error:
+            if activity.info().attempt == 1:
+                LOG.error("the step %s tries again each second: %s", quoted(key), error)
+            raise not_now("the store of this worker fails; see its log") from None
+        except Exception:
+            LOG.exception("this worker could not perform the step %s", quoted(key))
+            raise ApplicationError("see the log of this worker", non_retryable=True) from None
+        if outcome.error is not None:
+            self._worker.remember_error(key, outcome.error)
+        return _Performed("outcome", outcome.body)
+
+
+def _phase_of(handover: Handover[Any]) -> StepPhase:
+    if handover.has_waited:
+        return "waiting"
+    return "first turn" if handover.has_begun else "queued"
+
+
+async def _confirm_if_late(info: activity.Info) -> None:
+    """Raise if this process was paused, and the step has been repeated or undone since."""
+    age = timedelta(seconds=time.time() - info.started_time.timestamp())
+    if info.heartbeat_timeout is not None and age > info.heartbeat_timeout / 2:
+        await activity.client().get_async_activity_handle(task_token=info.task_token).heartbeat()

@@ -1,0 +1,314 @@
+"""`TemporalWorker`: a worker of Temporal, in a thread with an event loop of its own.
+
+Programs and steps run on the event loop of the actor system, which a step may block. On that loop,
+the worker could send no heartbeats then, and Temporal would repeat the step without end.
+"""
+
+# Temporal reads the annotations, so they are no strings.
+
+import asyncio
+import threading
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import copy_context
+from copy import copy
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import partial
+from itertools import count
+from typing import Any, Final, NamedTuple, TypeVar, final
+
+from temporalio import activity, workflow
+from temporalio.client import Client, WorkflowExecution
+from temporalio.common import RawValue
+from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
+from temporalio.worker import Worker
+
+from effactor._quoting import error_text, quoted
+from effactor.errors import RunStuck, StoreFailed
+from effactor_interpreters.durable.engine import report_failure
+from effactor_interpreters.durable.machine import DAMAGED, Machine
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
+from effactor_interpreters.durable.temporal.history import STUCK, WorkflowReader
+from effactor_interpreters.durable.temporal.ledger import (
+    COPY_JOURNAL,
+    DECIDE,
+    STEP,
+    Ledger,
+    RestartOrder,
+)
+from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, unpacked
+from effactor_interpreters.durable.temporal.step_activity import (
+    BLOCKED_TOO_LONG,
+    FIRST_HEARTBEAT,
+    HEARTBEAT_INTERVAL,
+    StepActivity,
+    not_now,
+)
+from effactor_interpreters.durable.temporal.system_loop import Handover, SystemLoop
+from effactor_interpreters.durable.temporal.workflow import RunWorkflow
+
+A = TypeVar("A")
+
+SHUTDOWN_TIMEOUT: Final = 15.0  # seconds; without its server, a worker does not end
+_PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
+_REMEMBERED: Final = 100_000  # stuck runs
+
+
+@final
+@dataclass(slots=True)
+class _CachedRun:
+    """A workflow in the cache of this worker, with what its next decision is about."""
+
+    decider: Decider
+    ledger: Ledger | None = None
+
+
+class _Misfit(NamedTuple):
+    """Why this code cannot continue a workflow, as long as its history has this length."""
+
+    history_length: int
+    error: RunStuck
+
+
+@final
+class TemporalWorker:
+    """Performs the runs of a task queue, from its construction until `leave`.
+
+    Attributes:
+        has_codec: Whether the client encodes payloads.
+        workflow: The class of its workflows.
+        ended: Is done when the worker has ended.
+    """
+
+    def __init__(self, client: Client, state: WorkerState, awaited: Counter[str]) -> None:
+        self.has_codec: Final = client.data_converter.payload_codec is not None
+        attributes = {"host": self, "__module__": RunWorkflow.__module__}
+        subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
+        self.workflow: Final[type] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
+        self._client = client
+        self._state = state
+        self._awaited = awaited  # the number of callers that wait for each run
+        self._context = state.environment.system.new_context()
+        self._step_loop = SystemLoop()
+        self._decision_loop = SystemLoop()
+        self._steps = StepActivity(state, self._step_loop)
+        self._handles = count()
+        self._cached: dict[int, _CachedRun] = {}
+        self._misfits: dict[str, _Misfit] = {}  # by Temporal's run id
+
+        self._created: Future[None] = Future()
+        self._leaving: Future[None] = Future()
+        self._ended: Future[None] = Future()
+        self.ended: Final = asyncio.wrap_future(self._ended)
+        work = partial(copy_context().run, self._run_thread)
+        threading.Thread(target=work, name="effactor-temporal", daemon=True).start()
+
+    # ------------------------------------------------------------ for the engine
+
+    async def started(self) -> None:
+        """Wait until the worker exists, or raise why Temporal refuses it."""
+        await asyncio.shield(asyncio.wrap_future(self._created))
+
+    def leave(self) -> None:
+        """Take no more work. The steps in flight continue."""
+        self._steps.is_leaving = True
+        if not self._leaving.done():
+            self._leaving.set_result(None)
+
+    def step_tasks(self) -> list[asyncio.Task[Any]]:
+        """List the steps in flight."""
+        return list(self._step_loop.tasks)
+
+    def machines(self) -> list[Machine]:
+        """List the runs that are in memory."""
+        machines = [each.decider.machine for each in list(self._cached.values())]
+        return [machine for machine in machines if machine is not None]
+
+    def misfit_of(self, workflow: WorkflowExecution) -> RunStuck | None:
+        """Return why this worker could not continue a workflow as it is now, if it has tried."""
+        known = self._misfits.get(workflow.run_id)
+        if known is None or known.history_length != workflow.history_length:
+            return None
+        return copy(known.error)
+
+    async def close(self) -> None:
+        """Wait for the end, after `leave` and the end of the steps."""
+        await asyncio.wait([self.ended], timeout=SHUTDOWN_TIMEOUT)
+        if not self.ended.done():
+            path = self._state.connection.path
+            LOG.error("the worker of %s does not end; other workers continue its runs", path)
+        for task in self._decision_loop.tasks:
+            task.cancel()
+        for handle in list(self._cached):
+            self._forget(handle)
+
+    # ------------------------------------------------------------ its thread
+
+    def _run_thread(self) -> None:
+        try:
+            asyncio.run(self._work())
+        except Exception as error:
+            if self._created.done():
+                path = self._state.connection.path
+                LOG.error("the worker of %s has failed: %r; other workers continue", path, error)
+            else:
+                self._created.set_exception(error)
+        finally:
+            self._ended.set_result(None)
+
+    async def _work(self) -> None:
+        @activity.defn(name=STEP)
+        async def step(key: str, operation: RawValue) -> RawValue:
+            return await self._steps.perform(key, operation)
+
+        @activity.defn(name=DECIDE)
+        async def decide(request: RawValue) -> RawValue:
+            if activity.info().is_local:
+                return await self._decide_locally(*unpacked(request))
+            return await self._answer(self._decide_from_history)
+
+        @activity.defn(name=COPY_JOURNAL)
+        async def copy_journal(request: RawValue) -> RawValue:
+            return await self._answer(partial(self._page_of_journal, request))
+
+        worker = Worker(
+            self._client,
+            task_queue=self._state.connection.queue,
+            workflows=[self.workflow],
+            activities=[step, decide, copy_journal],
+            max_concurrent_activities=1000,
+            max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
+            sticky_queue_schedule_to_start_timeout=timedelta(seconds=2),  # if this worker is lost
+            graceful_shutdown_timeout=timedelta(days=1),  # the engine cancels the steps
+        )
+        running = asyncio.create_task(worker.run())
+        self._created.set_result(None)
+        leaving = asyncio.wrap_future(self._leaving)
+        await asyncio.wait([running, leaving], return_when=asyncio.FIRST_COMPLETED)
+        if not running.done():
+            await worker.shutdown()
+        await running
+
+    # ------------------------------------------------------------ for its workflows
+
+    def admit(self, run: str) -> int:
+        """Return the handle of a workflow that has come into the cache."""
+        handle = next(self._handles)
+        self._cached[handle] = _CachedRun(Decider(run, self._state))
+        return handle
+
+    def offer(self, handle: int, ledger: Ledger) -> None:
+        """Take what the next local decision is about."""
+        self._cached[handle].ledger = ledger
+
+    def release(self, handle: int) -> None:
+        """Forget a workflow."""
+        self._decision_loop.call_soon(partial(self._forget, handle))
+
+    def _forget(self, handle: int) -> None:
+        if (cached := self._cached.pop(handle, None)) is not None:
+            cached.decider.close()
+
+    # ------------------------------------------------------------ activities, in its thread
+
+    async def _in_system(self, work: Callable[[], Coroutine[Any, Any, A]]) -> A:
+        """Run a coroutine on the event loop of the system, without the context of the activity."""
+        loop = self._decision_loop
+        handover: Handover[A] = self._context.copy().run(partial(Handover, loop, work))
+        try:
+            while not (await asyncio.wait([handover.result], timeout=HEARTBEAT_INTERVAL))[0]:
+                if loop.blocked_for() > BLOCKED_TOO_LONG and handover.take_back():
+                    raise not_now("the event loop of this worker is blocked")
+                if not activity.info().is_local:
+                    activity.heartbeat()
+        except asyncio.CancelledError:
+            handover.cancel()
+            raise
+        if handover.result.cancelled():
+            raise not_now("this worker is leaving")
+        return handover.result.result()
+
+    async def _decide_locally(self, handle: int, now: float) -> RawValue:
+        cached = self._cached.get(handle)
+        if cached is not None and cached.ledger is not None:
+            with suppress(Exception):  # it is reported when all workers are asked
+                deciding = partial(self._decide, cached.decider, cached.ledger, now)
+                return await self._in_system(deciding)
+        return packed(None)
+
+    async def _answer(
+        self, work: Callable[[activity.Info], Coroutine[Any, Any, RawValue]]
+    ) -> RawValue:
+        """Do the work of an activity. Only the details of its failure have a text of the run."""
+        info = activity.info()
+        try:
+            return await self._in_system(partial(work, info))
+        except ApplicationError:
+            raise
+        except StoreFailed:
+            raise not_now("this worker cannot read the history") from None
+        except RunStuck as error:
+            reason = error.reason
+        except Exception as error:
+            reason = f"it causes {error_text(error)}; {DAMAGED}"
+        message = "the run is stuck; see the details" if self.has_codec else reason
+        category = ApplicationErrorCategory.BENIGN
+        raise ApplicationError(message, reason, type=STUCK, category=category)
+
+    # ------------------------------------------------------------ on the event loop of the system
+
+    async def _decide(self, decider: Decider, ledger: Ledger, now: float) -> RawValue:
+        decision = packed(await decider.decide(ledger, now))
+        machine = decider.machine
+        assert machine is not None
+        if decision.payload.ByteSize() > LARGEST_PAYLOAD:
+            decider.close()
+            reason = "it begins more at once than Temporal can store; limit its concurrency"
+            raise RunStuck(machine.run, reason)
+        report_failure(machine, is_awaited=self._awaited[machine.run] > 0)
+        return decision
+
+    async def _reader_for(self, info: activity.Info) -> WorkflowReader:
+        run = str(info.workflow_id)
+        return await WorkflowReader.of(self._state.connection, run, info.workflow_run_id)
+
+    async def _decide_from_history(self, info: activity.Info) -> RawValue:
+        reader = await self._reader_for(info)
+        found = reader.description
+        if (unchanged := self.misfit_of(found)) is not None:
+            raise unchanged
+        known = self._misfits.get(found.run_id)
+        decider = Decider(found.id, self._state)
+        try:
+            ledger = await reader.ledger()
+            decision = await self._decide(decider, ledger, info.started_time.timestamp())
+        except RunStuck as error:
+            if known is None or known.error.reason != error.reason:
+                LOG.error("%s", error)
+            self._misfits[found.run_id] = _Misfit(found.history_length, copy(error))
+            if len(self._misfits) > _REMEMBERED:
+                del self._misfits[next(iter(self._misfits))]
+            raise
+        finally:
+            decider.close()
+        self._misfits.pop(found.run_id, None)
+        return decision
+
+    async def _page_of_journal(self, request: RawValue, info: activity.Info) -> RawValue:
+        order, first = unpacked(request)
+        reader = await self._reader_for(info)
+        try:
+            journal = await reader.restarted_journal(RestartOrder(*order))
+        except LookupError:
+            reason = f"the failed run {quoted(info.workflow_id)} was deleted; cancel it by force"
+            raise RunStuck(reader.description.id, reason) from None
+        end = first
+        size = 0
+        while end < len(journal) and size < _PAGE_BYTES:
+            size += len(journal[end].body) + len(journal[end].reaction)
+            end += 1
+        return packed([journal[first:end], end == len(journal)])

@@ -1,0 +1,271 @@
+"""`RunWorkflow`: the one workflow of all programs. It collects news, and obeys decisions.
+
+Only the timer that is due first is one of Temporal's. When it fires, all that are overdue follow in
+their order, which timers of their own would not keep after a downtime.
+
+The sandbox is off: it would pass our modules through, and check nothing.
+"""
+
+# Temporal reads the annotations, so they are no strings.
+
+import asyncio
+from collections.abc import Callable, Sequence
+from datetime import timedelta
+from functools import partial
+from typing import ClassVar, Final, Protocol
+
+from temporalio import exceptions, workflow
+from temporalio.common import RawValue, RetryPolicy
+
+from effactor._quoting import quoted
+from effactor_interpreters.durable.engine import report_unread
+from effactor_interpreters.durable.machine import Ending
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.temporal.ledger import (
+    COPY_JOURNAL,
+    DECIDE,
+    START,
+    STEP,
+    CancelNews,
+    Decision,
+    Ledger,
+    SignalNews,
+    StartNews,
+    StepNews,
+    StepOrder,
+)
+from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, payload_of
+
+HEARTBEAT_TIMEOUT: Final = timedelta(seconds=10)  # after which a worker counts as lost
+_MOMENT: Final = 0.001  # seconds of the shortest timer
+_FOREVER: Final = timedelta(days=3650)
+_SUMMARY_WIDTH: Final = 150
+# Half of the history at which Temporal ends a workflow.
+_HALF_EVENTS: Final = 25_600
+_HALF_BYTES: Final = 25 << 20
+# The longest pause is the time that a stuck run needs to notice a worker whose code fits.
+_UNTIL_IT_WORKS: Final = RetryPolicy(timedelta(seconds=0.1), maximum_interval=timedelta(seconds=5))
+# The decider counts the losses of a step, and checks the code before it repeats one.
+_UNLESS_LOST: Final = RetryPolicy(
+    maximum_interval=timedelta(seconds=10), non_retryable_error_types=["TemporalTimeout:Heartbeat"]
+)
+
+
+class WorkflowHost(Protocol):
+    """The worker of a workflow. Nothing that it returns changes a command."""
+
+    @property
+    def has_codec(self) -> bool:
+        """Whether the client encodes payloads. No text of a run may then be outside of one."""
+        ...
+
+    def admit(self, run: str) -> int:
+        """Return the handle of a workflow that has come into this worker's cache."""
+        ...
+
+    def offer(self, handle: int, ledger: Ledger) -> None:
+        """Take what the next local decision is about. It may be too large for a payload."""
+
+    def release(self, handle: int) -> None:
+        """Forget a workflow."""
+
+
+class RunWorkflow:
+    """One run. Each worker makes a subclass, which has the worker as its host."""
+
+    host: ClassVar[WorkflowHost]
+
+    @workflow.init
+    def __init__(self, inputs: Sequence[RawValue]) -> None:
+        info = workflow.info()
+        self._run = info.workflow_id
+        self._ledger = Ledger.of_inputs(info.workflow_type, inputs)
+        self._activities: dict[str, asyncio.Task[RawValue]] = {}  # of steps, by position
+        self._alarm: asyncio.Task[None] | None = None
+        self._alarm_due: float | None = None
+        self._is_woken = False
+        self._is_cancelled = False
+        self._is_long = False
+
+    @workflow.signal(dynamic=True)
+    def signal(self, name: str, values: Sequence[RawValue]) -> None:
+        """Receive a signal."""
+        self._ledger.receive_signal(name, values)
+        self._is_woken = True
+
+    @workflow.run
+    async def run(self, inputs: Sequence[RawValue]) -> RawValue:  # noqa: ARG002 - as for __init__
+        """Run the program of the workflow's name."""
+        handle = self.host.admit(self._run)
+        try:
+            await self._copy_journal()
+            while True:
+                decision = await self._decision(handle)
+                self._obey(decision)
+                if decision.ending is not None or decision.again is not None:
+                    await self._wait(lambda: not self._activities)
+                if decision.ending is not None:
+                    return self._end(decision.ending, decision.unread)
+                if decision.again is not None:
+                    self._continue_as_new_if_possible()
+                if self._has_news():
+                    # End this workflow task: it has limited room, and a step that is cancelled in
+                    # the task of its start would leave no trace in the history.
+                    await self._finished(asyncio.create_task(workflow.sleep(_MOMENT)))
+                await self._wait(self._has_news)
+        finally:
+            self.host.release(handle)
+
+    def _has_news(self) -> bool:
+        return self._is_woken or bool(self._ledger.inbox)
+
+    async def _wait(self, is_ready: Callable[[], bool]) -> None:
+        """Wait for a condition. The cancellation of the workflow is only news."""
+        while not is_ready():
+            try:
+                await workflow.wait_condition(is_ready)
+            except asyncio.CancelledError:
+                if self._is_cancelled or workflow.cancellation_reason() is None:
+                    raise  # the worker forgets the run
+                self._is_cancelled = True
+                self._ledger.receive_cancellation()
+
+    async def _finished(self, task: asyncio.Task[RawValue] | asyncio.Task[None]) -> None:
+        await self._wait(task.done)
+
+    # ------------------------------------------------------------ decisions
+
+    async def _copy_journal(self) -> None:
+        while (order := self._ledger.restart) is not None:
+            request = packed([order, len(self._ledger.journal)])
+            self._ledger.receive_page(await self._from_any_worker(COPY_JOURNAL, request))
+
+    async def _decision(self, handle: int) -> Decision:
+        self._warn_if_long()
+        self._is_woken = False
+        self.host.offer(handle, self._ledger.snapshot())
+        local = workflow.start_local_activity(
+            DECIDE,
+            packed([handle, workflow.time()]),
+            result_type=RawValue,
+            activity_id=DECIDE,
+            start_to_close_timeout=_FOREVER,
+            retry_policy=RetryPolicy(maximum_attempts=1),
+        )
+        await self._finished(local)
+        decision = None
+        if not local.cancelled() and local.exception() is None:
+            decision = Decision.of_result(local.result())
+        while decision is None:
+            decision = Decision.of_result(await self._from_any_worker(DECIDE, packed(None)))
+        return decision
+
+    async def _from_any_worker(self, name: str, request: RawValue) -> RawValue:
+        while True:
+            remote = workflow.start_activity(
+                name,
+                request,
+                result_type=RawValue,
+                activity_id=name,
+                start_to_close_timeout=_FOREVER,
+                heartbeat_timeout=HEARTBEAT_TIMEOUT,
+                retry_policy=_UNTIL_IT_WORKS,
+            )
+            await self._finished(remote)
+            if remote.exception() is None:  # or an operator has failed it
+                result: RawValue = remote.result()
+                return result
+
+    def _obey(self, decision: Decision) -> None:
+        self._ledger.apply(decision)
+        for position in decision.cancelled:
+            if position in self._activities:
+                self._activities[position].cancel()
+        for order in decision.started:
+            self._start_step(order)
+        self._set_alarm(decision.alarm)
+
+    def _warn_if_long(self) -> None:
+        info = workflow.info()
+        has_many_events = info.get_current_history_length() > _HALF_EVENTS
+        if not self._is_long and (has_many_events or info.get_current_history_size() > _HALF_BYTES):
+            self._is_long = True
+            if not workflow.unsafe.is_replaying():
+                text = "the run %s has used half of its history; return Again(...) before its end"
+                LOG.warning(text, quoted(self._run))
+
+    # ------------------------------------------------------------ steps and timers
+
+    def _start_step(self, order: StepOrder) -> None:
+        operation = payload_of(
+            order.operation,
+            text=order.text,
+            trace=order.trace,
+            losses=order.losses,
+            unstorable_at=order.unstorable_at,
+        )
+        activity = workflow.start_activity(
+            STEP,
+            args=[order.key, operation],
+            result_type=RawValue,
+            activity_id=order.position,
+            summary=ascii(order.text)[1:-1][:_SUMMARY_WIDTH],
+            start_to_close_timeout=_FOREVER,
+            heartbeat_timeout=HEARTBEAT_TIMEOUT,
+            retry_policy=_UNLESS_LOST,
+            cancellation_type=workflow.ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
+        )
+        activity.add_done_callback(partial(self._step_ended, order.position))
+        self._activities[order.position] = activity
+
+    def _step_ended(self, position: str, activity: asyncio.Task[RawValue]) -> None:
+        del self._activities[position]
+        if activity.cancelled():
+            news = StepNews(position, "interrupted")
+        elif (error := activity.exception()) is None:
+            news = StepNews.of_result(position, activity.result())
+        elif isinstance(error.__cause__, exceptions.TimeoutError):
+            news = StepNews.of_timeout(position, error.__cause__.last_heartbeat_details)
+        else:
+            news = StepNews(position, "lost")
+        self._ledger.receive_step(news)
+
+    def _set_alarm(self, due: float | None) -> None:
+        if due == self._alarm_due:
+            return
+        if self._alarm is not None:
+            self._alarm.cancel()
+        self._alarm_due = due
+        self._alarm = None if due is None else asyncio.create_task(self._ring_at(due))
+
+    async def _ring_at(self, due: float) -> None:
+        await workflow.sleep(min(max(due - workflow.time(), _MOMENT), _FOREVER.total_seconds()))
+        self._alarm_due = None
+        self._is_woken = True
+
+    # ------------------------------------------------------------ the end
+
+    def _continue_as_new_if_possible(self) -> None:
+        """A cancellation, or many signals, cannot be carried over. The run then stays here."""
+        inbox = self._ledger.inbox
+        start = inbox[START]
+        assert isinstance(start, StartNews)
+        inputs = [payload_of(start.body)]
+        inputs += [news.payload() for news in inbox.values() if isinstance(news, SignalNews)]
+        is_cancelled = any(isinstance(news, CancelNews) for news in inbox.values())
+        if not is_cancelled and sum(each.payload.ByteSize() for each in inputs) < LARGEST_PAYLOAD:
+            workflow.continue_as_new(args=inputs, workflow=start.name)
+
+    def _end(self, ending: Ending, unread: list[int]) -> RawValue:
+        if not workflow.unsafe.is_replaying():
+            events = [self._ledger.journal[number] for number in unread]
+            names = [event.key for event in events if event.kind == "signal"]
+            names += [it.name for it in self._ledger.inbox.values() if isinstance(it, SignalNews)]
+            report_unread(self._run, names)
+        if ending.state == "succeeded":
+            return payload_of(ending.body)
+        if ending.state == "cancelled" and self._is_cancelled:
+            raise asyncio.CancelledError
+        message = "the run has failed; see the details" if self.host.has_codec else ending.reason
+        details = payload_of(ending.body), ending.reason
+        raise exceptions.ApplicationError(message, *details, type="RunFailed", non_retryable=True)
