@@ -1,4 +1,4 @@
-"""The nine promises as one suite for SQLite and Temporal, in real time.
+"""The promises of durable runs as one suite for SQLite and Temporal, in real time.
 
 `test_promises.py` has what needs virtual time. On Temporal each test also runs with a worker that
 forgets the run after each task, and the history of the run goes through the `Replayer`.
@@ -7,6 +7,8 @@ forgets the run after each task, and the history of the run goes through the `Re
 from __future__ import annotations
 
 import asyncio
+import re
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -14,17 +16,17 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, slow, ticking, until
+from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, slow, ticking, until
 from temporal_servers import connected, replay
 
 from effactor import (
     Actor,
     ActorSystem,
-    Died,
     Do,
     Effect,
     Program,
     SendOptions,
+    Timeout,
     free_ask,
     free_call,
     free_join,
@@ -46,13 +48,13 @@ from effactor import (
     zip_,
 )
 from effactor.coordination import Queue
-from effactor.errors import RunCancelled, RunStuck, RunSuspended, Unencodable
+from effactor.errors import RunCancelled, RunStuck, RunSuspended
 from effactor.interpreters import Durable
 from effactor.programs import Again, step_key
 from effactor.topics import free_publish, topic
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Awaitable
     from pathlib import Path
 
 BOOK = virtual(Book, "b")
@@ -204,14 +206,14 @@ def losing() -> Do[Any, Any]:
     yield from race(free_call(charge).on_interrupt(refund), free_signal("go"))
 
 
-async def test_a_loser_is_withdrawn_before_its_finaliser_starts(engine: Engine) -> None:
+async def test_a_loser_is_cancelled_before_its_finalizer_starts(engine: Engine) -> None:
     async with engine.process(losing) as durable:
         await durable.start(losing(), id=engine.id)
         await until(lambda: SEEN)
         await durable.signal(engine.id, "go")
         await ticking(durable.run(losing(), id=engine.id))
     assert SEEN[1] == "charge has ended"
-    assert "call note_key" in SEEN[2]
+    assert len(SEEN) == 3
 
 
 @program
@@ -220,14 +222,14 @@ def holding() -> Do[None, Any]:
     yield from free_signal("go").ensure(undo)
 
 
-async def test_a_shutdown_runs_no_finaliser_and_cancel_runs_them_as_steps(engine: Engine) -> None:
+async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps(engine: Engine) -> None:
     await engine.suspend(holding)
     async with engine.outsider() as other:
         assert SEEN == []
         assert await other.cancel(engine.id)
         async with engine.process(holding) as durable:
             await engine.waits(durable, "signal 'undone'")
-            assert await other.cancel(engine.id, force=True)  # not stuck: its finaliser goes on
+            assert await other.cancel(engine.id, force=True)  # not stuck: its finalizer goes on
         assert len(SEEN) == 1
         with pytest.raises(RunCancelled):
             await engine.finish(holding, signals="undone")
@@ -278,10 +280,31 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
         with pytest.raises(RunStuck, match=r"call slow.*restore the code"):
             await ticking(durable.run(new(), id=engine.id))
         status = await durable.status(engine.id)
-        assert (status.state, "restore the code" in status.reason) == ("stuck", True)
-    async with engine.outsider(swapped := version("b", "a")) as other:
+        assert status.state == "stuck"
+        assert "at position 0.1.0 its journal has `call slow('b', 0)`" in status.reason
+        await durable.signal(engine.id, "go")
+    async with engine.outsider(old := version("a", "b")) as other:
         assert await other.check() == {}
-    assert await engine.finish(swapped, signals="go") == ["b", "a"]
+        with pytest.raises(RunStuck, match="restore the code"):
+            await ticking(other.result(engine.id))
+    assert await engine.finish(old) == ["a", "b"]
+
+
+async def test_a_step_in_flight_is_not_repeated_by_code_that_does_not_fit(engine: Engine) -> None:
+    step = free_call(note_key, 1)
+    async with engine.process(old := as_main(step)) as durable:
+        await durable.start(old(), id=engine.id)
+        await until(lambda: SEEN)
+    with pytest.raises(RunStuck, match="note_key"):
+        await engine.finish(as_main(free_call(note_key, 7)))
+    assert len(SEEN) == 1
+
+
+async def test_a_waiting_run_gets_the_timeout_of_new_code_without_an_event(engine: Engine) -> None:
+    waiting = free_call(slow, "a", 0).timeout(DAY).then(free_signal("go"))
+    await engine.suspend(as_main(waiting))
+    with pytest.raises(Timeout):
+        await engine.finish(as_main(waiting.timeout(0.01)))
 
 
 async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
@@ -296,21 +319,144 @@ async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
     assert SEEN == []
 
 
-def make(what: str) -> Any:
-    return {"object": object(), "long": "x" * 2**20, "escaped": 'é"' * (2**18 - 99)}[what]
+async def test_a_value_of_almost_the_largest_size_is_stored_and_passed_on(engine: Engine) -> None:
+    text = 'é"' * (2**18 - 99)  # almost 1 MiB, and 2.5 MiB if it were escaped again
+    main = as_main(free_call(slow, text, 0).bind(lambda it: free_call(slow, it, 0)))
+    assert await engine.finish(main) == text
+
+
+def receipt() -> object:
+    SEEN.append(step_key())
+    return object() if len(SEEN) == 1 else "paid"
+
+
+async def test_an_outcome_that_cannot_be_stored_is_stuck_until_the_next_process(
+    engine: Engine,
+) -> None:
+    paying = free_call(receipt).timeout(DAY)
+    main = as_main(zip_(paying, free_signal("go").then(free_call(note_key, 0))))
+    async with engine.process(main) as durable:
+        for _ in range(2):
+            with pytest.raises(RunStuck, match="has had its effect"):
+                await ticking(durable.run(main(), id=engine.id))
+        assert len(SEEN) == 1
+    paid, _ = await engine.finish(main, signals="go")
+    assert paid == "paid"
+    assert SEEN.count(SEEN[0]) == 2
+
+
+def blocking(seconds: float) -> str:
+    SEEN.append(step_key())
+    time.sleep(seconds)
+    return "paid"
+
+
+async def blocking_coroutine(seconds: float) -> str:
+    return blocking(seconds)
+
+
+@pytest.mark.parametrize(("function", "timeout"), [(blocking, 0), (blocking_coroutine, 0.2)])
+async def test_a_step_that_blocks_wins_against_its_timeout_as_under_run_free(
+    engine: Engine, function: Any, timeout: float
+) -> None:
+    main = as_main(free_call(function, 0.4).timeout(timeout).retry(2))
+    assert await engine.finish(main) == "paid"
+    assert len(SEEN) == 1
+
+
+def awaitable_for_a_day() -> Awaitable[str]:
+    return slow("late", DAY)
+
+
+async def test_a_plain_function_that_returns_an_awaitable_can_time_out(engine: Engine) -> None:
+    with pytest.raises(Timeout):
+        await engine.finish(as_main(free_call(awaitable_for_a_day).timeout(0.01)))
+
+
+async def test_a_loop_of_short_steps_can_time_out(engine: Engine) -> None:
+    steps = gather([free_call(slow, "a", 0.02)] * 80, concurrency=2)
+    with pytest.raises(Timeout):
+        await engine.finish(as_main(steps.timeout(0.1)))
+
+
+async def test_a_forked_tell_is_delivered_before_the_run_ends(engine: Engine) -> None:
+    telling = free_tell(BOOK, Note("told", 0.1)).fork().then(free_call(slow, "a", 0))
+    await engine.finish(as_main(telling))
+    engine.id += " read"
+    assert await engine.finish(as_main(free_ask(BOOK, Read()))) == ["told"]
+
+
+async def noted_slowly() -> None:
+    SEEN.append(step_key())
+    await asyncio.sleep(0.3)
+
+
+async def test_leaving_stores_the_step_in_flight_and_starts_no_other(engine: Engine) -> None:
+    main = as_main(free_call(noted_slowly).then(free_call(note_key, 0)))
+    async with engine.process(main, grace_period=60) as durable:
+        await durable.start(main(), id=engine.id)
+        await until(lambda: SEEN)
+    assert len(SEEN) == 1
+    assert await engine.finish(main) == 2
+
+
+def fails_once() -> str:
+    SEEN.append(step_key())
+    if SEEN.count("mended") == 0:
+        raise BusyError
+    return "shipped"
 
 
 @program
-def making() -> Do[Any]:
-    made = yield from gather([free_call(make, each).exit() for each in ("object", "long")])
-    text = yield from free_call(make, "escaped")  # almost 1 MiB, and 2.5 MiB if escaped again
-    return made, len((yield from free_call(slow, text, 0)))
+def shipping(refunds: bool) -> Do[Any, Any]:
+    yield from free_call(note_key, 0)
+    address = yield from free_signal("go")
+    try:
+        return address, (yield from free_call(fails_once))
+    except BusyError:
+        if refunds:
+            yield from free_call(slow, "refund", 0)
+        raise
 
 
-async def test_a_value_that_cannot_be_stored_is_a_defect_of_its_step(engine: Engine) -> None:
-    made, length = await engine.finish(making)
-    assert [(type(it), type(it.defect)) for it in made] == [(Died, Unencodable)] * 2
-    assert length > 500_000
+async def test_a_restart_repeats_only_the_failed_step_with_a_new_key(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    await engine.suspend(shipping, False)
+    with pytest.raises(BusyError):
+        await engine.finish(shipping, False, signals="go")
+    assert "in fails_once" in caplog.text  # the frame of the step
+    SEEN.append("mended")
+    async with engine.outsider(shipping) as other:
+        await other.restart(engine.id)
+        assert await other.check() == {}
+        with pytest.raises(ValueError, match="has not failed, it is running"):
+            await other.restart(engine.id)
+        assert await engine.finish(shipping, False) == (None, "shipped")
+        assert await other.result(engine.id) == (None, "shipped")
+        await until(partial(other.runs, "succeeded"))
+        assert [each.id for each in await other.runs()] == [engine.id]
+    assert len(SEEN) == len(set(SEEN)) == 4
+
+
+async def test_a_restart_passes_a_refund_only_at_a_number_that_its_refusal_lists(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with engine.process(shipping) as durable:
+        await durable.start(shipping(True), id=engine.id)
+        await durable.signal(engine.id, "go", "home")
+        with pytest.raises(BusyError):
+            await durable.result(engine.id)
+        await durable.start(shipping(True), id=engine.id)
+        assert "has failed before" in caplog.text
+        with pytest.raises(ValueError, match=r"has performed `call slow\('refund'") as refusal:
+            await durable.restart(engine.id)
+        [at] = re.findall(r"`call note_key\(0\)` \(at=(\d)\)", str(refusal.value))
+        SEEN.append("mended")
+        await durable.restart(engine.id, int(at))
+        assert await durable.result(engine.id) == ("home", "shipped")
+    assert len(SEEN) == len(set(SEEN)) == 5
+    engine.ended.append(engine.id)
 
 
 @program

@@ -140,7 +140,7 @@ async def test_a_restart_refuses_to_pass_a_compensation_unless_at_says_so(style:
     provider = Provider("ship")
     await failed(saga(provider, style))
     provider.down.clear()
-    with pytest.raises(ValueError, match=r"has performed `call .*'refund'.*pass at=2$"):
+    with pytest.raises(ValueError, match=r"has performed `call .*'refund'.*pass at=2;"):
         await restarted(saga(provider, style))
     assert await restarted(saga(provider, style), at=1) == "ship"
     assert provider.effects == ["charge", "refund", "charge", "ship"]

@@ -42,7 +42,7 @@ async def replay(url: str, ids: Iterable[str]) -> None:
 
     from effactor_interpreters.durable.temporal.workflow import RunWorkflow, WorkflowHost
 
-    attributes = {"host": Mock(spec=WorkflowHost), "__module__": RunWorkflow.__module__}
+    attributes = {"host": Mock(spec=WorkflowHost, admit=len), "__module__": RunWorkflow.__module__}
     subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
     replayer = Replayer(workflows=[workflow.defn(dynamic=True, sandboxed=False)(subclass)])
     client = await connected(url)

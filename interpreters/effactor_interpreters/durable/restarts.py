@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 _REMEMBERED: Final = 100  # errors; a run that retries for weeks must not keep them all
 _LONGEST_CHAIN: Final = 50
 _LISTED: Final = 5
+_NUMBERED: Final = 20
 
 
 @final
@@ -157,7 +158,7 @@ def plan_restart(
     if not 1 <= cut <= end.number:
         raise ValueError(
             f"restart: at must be the number of an event of the run {quoted(run)}, from 1 to "
-            f'{end.number}, got {at}; "effactor runs show" lists them'
+            f"{end.number}, got {at}; its last steps are {_numbered(events)}"
         )
     # Only unread signals follow the event at which the program has ended.
     last = next(event for event in reversed(events) if Reaction.loads(event.reaction).has_ended)
@@ -171,7 +172,7 @@ def plan_restart(
         reopened = _without_the_step_of(events[cut], events[:cut])
         passed = _steps_begun(events[cut:])
     if passed and at is None:
-        raise ValueError(_refusal(run, passed, cut))
+        raise ValueError(_refusal(run, passed, events[:cut]))
 
     what = f"restart after {end.what}"
     if passed:
@@ -219,9 +220,16 @@ def _listed(steps: list[Entry]) -> str:
     return ", ".join(texts)
 
 
-def _refusal(run: str, passed: list[Entry], cut: int) -> str:
+def _numbered(events: Sequence[Event]) -> str:
+    """List the last steps with their numbers: on Temporal, no command shows them."""
+    steps = [event for event in events if event.kind == "step"][-_NUMBERED:]
+    return ", ".join(f"`{event.what}` (at={event.number})" for event in steps) or "none"
+
+
+def _refusal(run: str, passed: list[Entry], kept: Sequence[Event]) -> str:
     return (
         f"restart: after its failure, the run {quoted(run)} has performed {_listed(passed)}, which "
-        "may have undone earlier steps; to perform those again, pass at= with the number that "
-        f'"effactor runs show" has for the first of them; to continue all the same, pass at={cut}'
+        "may have undone earlier steps; to perform those again, pass at= with the number of the "
+        f"first of them; to continue all the same, pass at={len(kept)}; the last steps before "
+        f"the failure are {_numbered(kept)}"
     )

@@ -28,6 +28,11 @@ class SystemLoop:
         self._loop = asyncio.get_running_loop()
         self._asked_at: float | None = None  # until the loop has answered
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the loop will never run again."""
+        return self._loop.is_closed()
+
     def call_soon(self, function: Callable[[], object]) -> None:
         """Call a function there, unless the loop is closed."""
         with suppress(RuntimeError):

@@ -188,7 +188,9 @@ class TemporalWorker:
         running = asyncio.create_task(worker.run())
         self._created.set_result(None)
         leaving = asyncio.wrap_future(self._leaving)
-        await asyncio.wait([running, leaving], return_when=asyncio.FIRST_COMPLETED)
+        # A loop that is closed without leaving `Durable` must not leave a worker behind.
+        while not (running.done() or leaving.done() or self._step_loop.is_closed):
+            await asyncio.wait([running, leaving], timeout=1, return_when=asyncio.FIRST_COMPLETED)
         if not running.done():
             await worker.shutdown()
         await running
