@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from dataclasses import make_dataclass
+from dataclasses import dataclass, make_dataclass
 from functools import partial
 from typing import Any
 
@@ -16,6 +16,7 @@ from effactor import (
     ActorRef,
     ActorSystem,
     Do,
+    Effect,
     Program,
     SendOptions,
     Succeeded,
@@ -26,6 +27,7 @@ from effactor import (
     free_sleep,
     free_uuid,
     gather,
+    perform,
     program,
     pure,
     race,
@@ -429,3 +431,27 @@ async def test_check_names_a_waiting_signal_that_the_code_cannot_read(is_in_jour
         await life(REST, 1)
     async with outsider(main) as durable:
         assert "a signal that it has not received" in (await durable.check())["r"].reason
+
+
+@dataclass(frozen=True)
+class Quote(Effect[str]):
+    pass
+
+
+@simulated
+async def test_a_deployment_that_lacks_the_handler_of_an_open_effect_performs_nothing() -> None:
+    calls: list[None] = []
+
+    async def sibling() -> None:
+        calls.append(None)
+        await asyncio.sleep(5)
+
+    body = zip_(perform(Quote()), free_call(sibling))
+    handlers = {Quote: lambda _: slow("tea", 5)}
+    await life(body, 1, handlers=handlers)
+    async with outsider(as_main(body)) as durable:
+        assert "handlers=" in (await durable.check())["r"].reason
+    with pytest.raises(RunStuck, match="the effect Quote"):
+        await life(body)
+    assert len(calls) == 1
+    assert await life(body, handlers=handlers) == ("tea", None)

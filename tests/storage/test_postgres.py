@@ -309,3 +309,15 @@ async def test_a_worker_holds_no_transaction_open_between_its_statements(
     async with proxy.before(postgres_url) as url, ActorSystem(store=url) as system:
         await add(system)
     assert b"Z\0\0\0\5T" not in proxy.seen  # the server's "ready, in a transaction"
+
+
+async def test_whoever_writes_the_tables_decides_the_state_and_the_repeated_reply(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    async with ActorSystem(store=postgres_url) as system:
+        await add(system, "first")
+        postgres_server.sql("UPDATE effactor_actors SET state = '50'", postgres_url)
+        forged = "UPDATE effactor_replies SET body = replace(body, '1', '7')"
+        postgres_server.sql(forged, postgres_url)
+        assert await add(system, "first") == 7
+        assert await add(system) == 51

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
 from effactor.errors import AskFailed, RunStuck, Undecodable
@@ -158,7 +158,7 @@ def check_run(
         environment: The code.
         journal: Its events.
         signals: The encoded values of signals that have not reached the journal yet.
-        checks_actors: Whether the system of *environment* has all classes of actors.
+        checks_actors: Whether *environment* has all classes of actors, and all handlers.
 
     Raises:
         RunStuck: If this code cannot replay it, read one of its signals, or perform an open step.
@@ -169,19 +169,18 @@ def check_run(
         for body in [*(it.body for it in machine.unread() if it.kind == "signal"), *signals]:
             environment.programs.values.loads(body)
         if checks_actors:
-            _check_actor_classes(run, environment.performer, machine.open_operations())
+            check_open_steps(machine, environment.performer)
     except Undecodable as error:
         raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None
     finally:
         machine.close()
 
 
-def _check_actor_classes(run: str, performer: Performer, operations: list[Any]) -> None:
-    for operation in operations:
-        kind = performer.missing_actor_class(operation)
-        if kind is not None and not performer.can_learn_actor_class(operation):
-            reason = f"it needs the virtual actor {operation.ref.path}; name its class in actors="
-            raise RunStuck(run, reason)
+def check_open_steps(machine: Machine, performer: Performer) -> None:
+    """Raise `RunStuck` if this deployment lacks what a step needs that an earlier one has begun."""
+    for operation in machine.open_operations():
+        if (reason := performer.why_not_performable(operation)) is not None:
+            raise RunStuck(machine.run, reason)
 
 
 def not_open(where: str) -> RuntimeError:

@@ -36,6 +36,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.durable.steps import Step
@@ -127,7 +128,7 @@ class Performer:
 
     def _raise_if_no_outcome(self, step: Step, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
-        if self.missing_actor_class(step.operation):
+        if self._lacks_actor_class(step.operation):
             raise StepStuck(str(error))
         cause = error.cause if isinstance(error, HandlerFailed) else None
         if isinstance(cause, Undecodable) and cause.type_name == "stored value":
@@ -135,17 +136,20 @@ class Performer:
         if isinstance(cause, StoreFailed):
             raise cause
 
-    def missing_actor_class(self, operation: Any) -> str | None:
-        """Return the kind of the virtual actor that an operation needs, if this system lacks it."""
+    def _lacks_actor_class(self, operation: Any) -> bool:
         if class_of(operation) not in {Ask, Tell} or not operation.ref.path.startswith(ROOT):
-            return None
-        kind: str = operation.ref.path.split("/")[2]
-        return None if kind in self._system.activations.kinds else kind
+            return False
+        return operation.ref.path.split("/")[2] not in self._system.activations.kinds
 
-    def can_learn_actor_class(self, operation: Any) -> bool:
-        """Tell whether the ref of an ask or tell has its class, which needs no arguments."""
-        binding = binding_of(operation.ref)
-        return isinstance(binding, Address) and _needs_no_arguments(binding.cls)
+    def why_not_performable(self, operation: Any) -> str | None:
+        """Name the class of an actor, or the handler of an effect, that is missing; or None."""
+        if self._lacks_actor_class(operation) and not _brings_its_class(operation.ref):
+            return f"it needs the virtual actor {operation.ref.path}; name its class in actors="
+        is_effect = class_of(operation) is Perform
+        if is_effect and not isinstance(operation.effect, tuple(self._handlers)):
+            name = class_of(operation.effect).__name__
+            return f"it performs the effect {name}; give it a function in handlers="
+        return None
 
     def _program(self, step: Step) -> Program[Any, Any]:
         operation: Any = step.operation
@@ -175,9 +179,13 @@ def _returning(answer: object) -> object:
     return answer
 
 
-def _needs_no_arguments(cls: type[Any]) -> bool:
+def _brings_its_class(ref: ActorRef[Any]) -> bool:
+    """Tell whether a system can make the virtual actor of a ref without knowing its class."""
+    binding = binding_of(ref)
+    if not isinstance(binding, Address):
+        return False
     try:
-        signature(cls).bind()
+        signature(binding.cls).bind()
     except TypeError:
         return False
     return True
