@@ -110,7 +110,7 @@ def allocated(cls: Any, arguments: list[object]) -> BaseException:
         allocator = allocator.__base__
     # Exceptions that are written in Rust, as those of pydantic are, take their texts only here.
     takes_texts = allocator.__module__ != "builtins" and all(type(it) is str for it in arguments)
-    needs_arguments = takes_texts or allocator is BaseExceptionGroup
+    needs_arguments = takes_texts or BaseExceptionGroup in cls.__mro__
     made: BaseException = allocator.__new__(cls, *(arguments if needs_arguments else ()))
     return made
 
