@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import Event
     from effactor_interpreters.durable.performer import Performer
     from effactor_interpreters.durable.programs import ProgramCall, Programs
+    from effactor_interpreters.durable.steps import Step
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.store import Store
 
@@ -49,12 +50,23 @@ class RunStatus:
     reason: str
 
 
+class RunObserver(Protocol):
+    """Learns what the runs on SQL do, as the crash sweep needs to. It must change nothing."""
+
+    def reacted(self, machine: Machine, event: Event) -> None:
+        """Learn of an event that is not stored yet, with the program's reaction to it."""
+
+    def performs(self, step: Step) -> None:
+        """Learn that a step starts."""
+
+
 class Environment(NamedTuple):
     """What the runs of one `Durable` share."""
 
     system: System
     programs: Programs
     performer: Performer
+    observers: Sequence[RunObserver] = ()
 
 
 class StartedRun(NamedTuple):
