@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.run import Run, simulate
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.world.options import cancel_anywhere
-    from effactor_interpreters.testing.crash_sweep import crash_sweep
+    from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
 
 
 __all__ = [
@@ -99,7 +99,7 @@ _HOMES = {
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
     "cancel_anywhere": "effactor_interpreters.simulation.world.options",
-    "crash_sweep": "effactor_interpreters.testing.crash_sweep",
+    "crash_sweep": "effactor_interpreters.testing.crash_sweep.sweep",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "explore": "effactor_interpreters.simulation.exploration.explore",
     "replay": "effactor_interpreters.simulation.exploration.replay",

@@ -40,7 +40,7 @@ from effactor.interpreters import Failure, Verdict, crash_sweep
 from effactor.programs import Again, FailedWith, step_key
 from effactor.programs._sending import Tell
 from effactor.schedules import recurs
-from effactor_interpreters.durable.driver import Performer
+from effactor_interpreters.durable.performer import Performer
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -112,6 +112,7 @@ def sweep(card: str) -> Verdict:
         setup=provider.reset,
         actors=[Seat],
         shared={"payments": payments},
+        cancel=False,  # the service cancels no purchase
     )
 
 

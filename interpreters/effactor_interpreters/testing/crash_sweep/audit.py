@@ -1,0 +1,214 @@
+"""`Audit`: replays the journals of the trials, and watches the bodies of the programs meanwhile.
+
+All processes of a sweep are really one, with one hash seed. And no choice of downtimes shows a body
+that treats one day of the year differently. So the audit looks for the causes: a body that reads a
+clock, draws from the module `random` or calls `hash()`, and one that begins other steps if its sets
+have another order. The same replays show which lines the trials have reached.
+
+A replay performs no step. It runs outside of the simulation, so clocks and entropy are the real
+ones, and a body that reaches them through a library does not fit its journal.
+"""
+
+from __future__ import annotations
+
+import builtins
+import datetime as dt
+import os
+import random
+import secrets
+import sys
+import time
+import uuid
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+
+import effactor_interpreters
+from effactor.errors import RunStuck
+from effactor.programs._structure import is_program
+from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.fibers.signals import is_users, line_of
+from effactor_interpreters.simulation import sandbox
+from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
+from effactor_interpreters.testing.crash_sweep.reach import Reach
+from effactor_interpreters.testing.crash_sweep.set_order import has_fixed_hash, sets_in_order
+from effactor_interpreters.testing.crash_sweep.subject import RUN
+
+if TYPE_CHECKING:
+    from collections.abc import Generator, Iterator
+    from types import FrameType
+
+    from effactor_interpreters.durable.engine import Environment
+    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.testing.crash_sweep.history import RunHistory
+
+_HASH: Final = hash
+_CLOCKS: Final = frozenset(
+    name + unit
+    for name in ("time", "monotonic", "perf_counter", "process_time", "clock_gettime")
+    for unit in ("", "_ns")
+)
+_SHARED_GENERATOR: Final[object] = getattr(random.random, "__self__", None)
+# The files between a body's call and the built-in function that it ends in.
+_WRAPPERS: Final = (
+    str(Path(sandbox.__file__).parent),
+    *(str(module.__file__) for module in (random, secrets, uuid)),
+)
+_INTERPRETERS: Final = str(Path(effactor_interpreters.__file__).parent)
+_THIS_PACKAGE: Final = str(Path(__file__).parent)
+_SHOWN_SITES: Final = 3
+
+
+class Impurity(NamedTuple):
+    """Why the bodies of a program would not repeat in another process what they have done.
+
+    Attributes:
+        cause: For readers, with the way out.
+        error: What to report.
+    """
+
+    cause: str
+    error: Exception
+
+
+@final
+class Audit:
+    """The audit of one sweep.
+
+    Attributes:
+        reach: What the audited runs have reached.
+    """
+
+    def __init__(self) -> None:
+        self.reach: Final = Reach()
+        self._seen: set[int] = set()
+        self._forbidden_call = ""
+        self._set_sites: dict[str, None] = {}
+
+    def inspect(self, history: RunHistory, environment: Environment) -> Impurity | None:
+        """Replay the journals of a trial, unless they are like earlier ones."""
+        for journal, timeouts in zip(history.journals, history.timeouts, strict=True):
+            # Most crashes change only the times of the events.
+            content = _HASH(tuple(event._replace(at=0) for event in journal))
+            if content not in self._seen:
+                self._seen.add(content)
+                self.reach.add_timeouts(journal, list(timeouts.values()))
+                impurity = self._inspect(journal, environment)
+                if impurity is not None:
+                    return impurity
+        return None
+
+    def _inspect(self, journal: list[Event], environment: Environment) -> Impurity | None:
+        self._forbidden_call = ""
+        self._set_sites.clear()
+        with sets_in_order(is_descending=False, used=self._set_used), self._watching():
+            stuck = _replay(journal, environment)
+        if self._forbidden_call:
+            return Impurity(self._forbidden_call, stuck or RunStuck(RUN, self._forbidden_call))
+        if stuck is None and self._set_sites:
+            with sets_in_order(is_descending=True, used=self._set_used):
+                stuck = _replay(journal, environment)
+        if stuck is None:
+            return None
+        if self._set_sites and _replay(journal, environment) is None:
+            sites = [site for site in self._set_sites if site][-_SHOWN_SITES:]
+            where = f" at {' or '.join(sites)}" if sites else ""
+            cause = f"a body depends on the order of a set{where}, which differs between processes"
+            return Impurity(f"{cause}; use sorted(...)", stuck)
+        return Impurity(
+            "a body does something else when it is replayed; it may depend on a clock, on random "
+            "numbers or on a variable outside of it; get such values with free_call",
+            stuck,
+        )
+
+    @contextmanager
+    def _watching(self) -> Generator[None]:
+        patches = Patches()
+        patches.put(builtins, "hash", self._hash)
+        try:
+            with traced(self.reach.trace), profiled(self._see):
+                yield
+        finally:
+            patches.undo()
+
+    # ------------------------------------------------------------ hooks
+
+    def _see(self, frame: FrameType, event: str, argument: Any) -> None:
+        if event == "c_call":
+            offense = _offense_of(argument)
+            if offense is not None:
+                self._forbid(frame, offense)
+        elif event == "return" and frame.f_code.co_name == "__init__" and frame.f_code.co_argcount:
+            node = frame.f_locals.get(frame.f_code.co_varnames[0])
+            if is_program(node) and (site := _site_of(frame.f_back)):
+                self.reach.built(node, site)
+
+    def _hash(self, value: object, /) -> int:
+        caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        is_for_a_dict = any(frame.f_code.co_name == "__hash__" for frame in _body_frames(caller))
+        if not is_for_a_dict and not has_fixed_hash(value):
+            self._forbid(caller, _Offense("calls hash()", "zlib.crc32 or hashlib"))
+        return _HASH(value)
+
+    def _forbid(self, frame: FrameType, offense: _Offense) -> None:
+        """Note a call, if it is the user's code that makes it: a logger may read the clock."""
+        while frame.f_code.co_filename.startswith(_WRAPPERS) and frame.f_back is not None:
+            frame = frame.f_back
+        if is_users(frame.f_code.co_filename) and not self._forbidden_call:
+            self._forbidden_call = (
+                f"a body {offense.action} at {line_of(frame)}, and another process gets another "
+                f"value; use {offense.way_out}"
+            )
+
+    def _set_used(self) -> None:
+        self._set_sites[_site_of(sys._getframe(1))] = None  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+
+
+class _Offense(NamedTuple):
+    action: str
+    way_out: str
+
+
+def _offense_of(function: Any) -> _Offense | None:
+    """Say what is wrong with calling a built-in function in a body; None if nothing is."""
+    name: str = function.__name__
+    owner = getattr(function, "__self__", None)
+    is_date = isinstance(owner, type) and issubclass(owner, dt.date)
+    if (owner is time and name in _CLOCKS) or (is_date and name in {"now", "utcnow", "today"}):
+        return _Offense("reads the clock", "free_now")
+    if owner is _SHARED_GENERATOR or (name == "urandom" and function.__module__ == os.name):
+        return _Offense("draws a random value", "free_random or free_uuid")
+    return None
+
+
+def _body_frames(innermost: FrameType | None) -> Iterator[FrameType]:
+    """Go through the callers, up to the interpreter that runs the body."""
+    frame = innermost
+    while frame is not None:
+        file = frame.f_code.co_filename
+        if not file.startswith(_THIS_PACKAGE):
+            if file.startswith(_INTERPRETERS):
+                return
+            yield frame
+        frame = frame.f_back
+
+
+def _site_of(innermost: FrameType | None) -> str:
+    """Name the line of the user's code that has led to a frame; empty if there is none."""
+    for frame in _body_frames(innermost):
+        if is_users(frame.f_code.co_filename):
+            return line_of(frame)
+    return ""
+
+
+def _replay(journal: list[Event], environment: Environment) -> RunStuck | None:
+    machine = Machine(RUN, environment, journal, is_silent=True)
+    try:
+        for _ in machine.replay():
+            pass
+    except RunStuck as error:
+        return error
+    finally:
+        machine.close()
+    return None

@@ -1,0 +1,72 @@
+"""`AwaitWatcher`: notices the awaits of the user's coroutines.
+
+A real call to a service suspends its caller, but its fake is often an `async def` that never waits.
+The event loop cannot see such an await, so this is a hook of `sys.setprofile`. It reports three
+things: that a coroutine is entered, that it is suspended, and that it has returned to its caller.
+"""
+
+from __future__ import annotations
+
+from dis import opmap
+from inspect import CO_COROUTINE
+from typing import TYPE_CHECKING, Final, final
+
+from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users, line_of
+from effactor_interpreters.simulation.sandbox.loop import Callback
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import FrameType
+
+# Where a frame stands when it is suspended; the second since Python 3.13.
+_SUSPENDED: Final = frozenset({opmap["YIELD_VALUE"], opmap["RESUME"]})
+_RETURNED: Final = frozenset(opmap[name] for name in opmap if name.startswith("RETURN_"))
+
+
+@final
+class AwaitWatcher:
+    """Follows the coroutines of one process."""
+
+    def __init__(self, passes: Callable[[str], None]) -> None:
+        """*passes* is called, with a text for readers, at each entry and return."""
+        self._passes = passes
+        self._suspension = ""
+        self._started: set[FrameType] = set()
+
+    def take_suspension(self) -> str:
+        """Say where a coroutine was first suspended since the last call; empty if none was."""
+        suspension = self._suspension
+        self._suspension = ""
+        return suspension
+
+    def see(self, frame: FrameType, event: str, _argument: object) -> None:
+        """Learn of a call or a return."""
+        code = frame.f_code
+        if not code.co_flags & CO_COROUTINE or not is_users(code.co_filename):
+            return
+        if event == "call" and frame not in self._started:
+            self._started.add(frame)
+            self._entered(frame)
+        elif event == "return":
+            instruction = code.co_code[frame.f_lasti]
+            if instruction in _SUSPENDED:
+                waits = f"while {code.co_name} waited at {line_of(frame)}"
+                self._suspension = self._suspension or waits
+            elif instruction in _RETURNED:
+                self._started.discard(frame)
+                self._returned(frame)
+
+    def _entered(self, frame: FrameType) -> None:
+        caller = frame.f_back
+        if caller is not None and is_users(caller.f_code.co_filename):
+            callee = frame.f_code.co_name
+            self._passes(f"when {caller.f_code.co_name} awaited {callee} at {line_of(caller)}")
+
+    def _returned(self, frame: FrameType) -> None:
+        caller = frame.f_back
+        callee = frame.f_code.co_name
+        if caller is None or caller.f_code is Callback.run.__code__:
+            self._passes(f"when the task {callee} had ended")
+        # If effactor is the caller, the next thing that happens is a transaction.
+        elif not caller.f_code.co_filename.startswith(OWN_FOLDERS):
+            self._passes(f"when {callee} had returned to {line_of(caller)}")

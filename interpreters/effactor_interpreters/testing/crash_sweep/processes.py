@@ -1,0 +1,273 @@
+"""`Process`: a simulated world that stands for one process, and the database that outlives it.
+
+The next process takes over only the databases and the time. It runs at the very moment of the
+crash, inside the call that the dying one is making, which meanwhile stands still on the stack. So
+the check sees exactly what the crash has left, even in the middle of a coroutine.
+
+Invariants:
+
+* A dead process makes no further step, and no transaction.
+* Its suspended coroutines stay open until `close`: closing runs their `finally`, which may change
+  the user's fakes.
+
+Rejected: crashing each actor and task of one world, which misses timers and callbacks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar, cast, final
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.choices.conditions import Conditions
+from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
+from effactor_interpreters.simulation.sandbox.guard import Inside
+from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.scenario.run import Run, run_in
+from effactor_interpreters.simulation.world.outside import SimulatedDatabase
+from effactor_interpreters.simulation.world.world import SimulatedWorld
+from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+    from contextvars import Context
+    from sqlite3 import Connection
+
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.storage.store import StoredReply
+
+A = TypeVar("A")
+
+_ON_TIME: Final = Conditions(jitter=0, max_delay=0)
+_MAX_REFUELS: Final = 100
+_STEPS_BETWEEN_TURNS: Final = 100
+_READ_END: Final = """
+    SELECT generation, (SELECT max(n) FROM events WHERE run = id) FROM runs WHERE id = ?
+"""
+_READ_EVENTS: Final = "SELECT kind, key, what FROM events WHERE run = ? AND n > ? ORDER BY n"
+
+
+class ProcessDied(SystemExit):
+    """Unwinds what a dead process was doing. Neither asyncio nor effactor catches a SystemExit."""
+
+
+class _RollBack(Exception):
+    """Undoes a transaction that was only tried."""
+
+
+class Change(NamedTuple):
+    """Something that a transaction stores.
+
+    Attributes:
+        text: For readers, such as "result of the step `call charge(5)`".
+        key: The position of its step or timer, if it has one.
+        is_outcome: Whether it is the outcome of a step.
+    """
+
+    text: str
+    key: str = ""
+    is_outcome: bool = False
+
+
+_END: Final = Change("end of the run")
+
+
+class ProcessObserver(Protocol):
+    """Decides what happens to a process."""
+
+    def transact(self, transaction: Transaction[A]) -> A:
+        """Commit a transaction that writes, unless the process dies."""
+        ...
+
+    def after_step(self, *, is_idle: bool) -> bool:
+        """Act after a step of the world, or when it has none; return whether it has one now."""
+        ...
+
+
+@final
+class Process(SimulatedWorld):
+    """One process.
+
+    Attributes:
+        observer: None while nothing is to happen to it.
+        is_dead: Whether it has crashed.
+    """
+
+    def __init__(self, seed: int, dead: Process | None = None) -> None:
+        super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, _MAX_REFUELS)
+        self.observer: ProcessObserver | None = None
+        self.is_dead = False
+        self._suspended: list[asyncio.Task[Any]] = []
+        if dead is None:
+            self.databases[FILE] = SweptDatabase(FILE, self.used)
+        else:
+            self.databases = dead.databases
+            self.records = dead.records
+            self.nanoseconds = dead.nanoseconds
+            self.disk.disown()
+
+    @property
+    def disk(self) -> SweptDatabase:
+        """The file of the run."""
+        return cast("SweptDatabase", self.databases[FILE])
+
+    def live(
+        self,
+        main: Callable[[ActorSystem], Coroutine[Any, Any, None]],
+        max_steps: int,
+        context: Context,
+    ) -> Run[Any]:
+        """Simulate in a copy of *context*, until the end of *main* or until the crash."""
+
+        def scenario(sim: Simulation) -> None:
+            sim.run_coroutine(main(sim.system))
+
+        return context.copy().run(run_in, self, scenario, max_steps)
+
+    def die(self) -> None:
+        """Crash."""
+        self.is_dead = True
+        self.observer = None
+        self.note("crash", "/run", "/run", None)
+        self._suspended = [*self.loop().unfinished()]  # or the garbage collector would close them
+
+    @override
+    def step(self, *, timers: bool = True) -> bool:
+        has_moved = super().step(timers=timers)
+        if self.observer is not None:
+            has_moved = self.observer.after_step(is_idle=not has_moved)
+        if self.is_dead:
+            raise ProcessDied
+        return has_moved
+
+    @override
+    def end(self) -> None:
+        if not self.is_dead:
+            super().end()
+
+    def close(self) -> None:
+        """Close the coroutines of a process that has died."""
+        # Clean-up that needs its task or its context, as that of anyio does, fails here.
+        hook = sys.unraisablehook
+        sys.unraisablehook = lambda _: None
+        try:
+            with Inside(self):
+                super().end()
+        finally:
+            sys.unraisablehook = hook
+
+
+class _JournalEnd(NamedTuple):
+    generation: int
+    number: int
+
+
+@final
+class Transaction(Generic[A]):
+    """A transaction that a process is about to make."""
+
+    def __init__(
+        self, disk: SweptDatabase, function: Callable[[Connection], A], actor: str | None
+    ) -> None:
+        self._disk = disk
+        self._function = function
+        self._actor = actor
+
+    def commit(self) -> A:
+        """Make it."""
+        return self._disk.apply(self._function)
+
+    def changes(self) -> list[Change]:
+        """Find out what it would store, by making it and rolling it back."""
+        if self._actor is not None:
+            return [Change(f"state of the actor {self._actor}")]
+        changes: list[Change] = []
+
+        def try_out(db: Connection) -> None:
+            before = _end_of_journal(db)
+            self._function(db)
+            is_same_journal = _end_of_journal(db).generation == before.generation
+            changes.extend(_changes_after(before.number if is_same_journal else -1, db))
+            raise _RollBack
+
+        with suppress(_RollBack):
+            self._disk.apply(try_out)
+        if len(changes) > 1 and changes[-1] == _END:
+            changes.pop()  # the event that has ended the run says more
+        return changes or [Change("status of the run")]
+
+
+def _end_of_journal(db: Connection) -> _JournalEnd:
+    row = db.execute(_READ_END, [RUN]).fetchone()
+    return _JournalEnd(0, -1) if row is None else _JournalEnd(*row)
+
+
+def _changes_after(number: int, db: Connection) -> list[Change]:
+    return [_change_of(*row) for row in db.execute(_READ_EVENTS, [RUN, number])]
+
+
+def _change_of(kind: str, key: str, what: str) -> Change:
+    match kind:
+        case "step":
+            return Change(f"result of the step `{what}`", key, is_outcome=True)
+        case "start":
+            return Change("start of the run")
+        case "end":
+            return _END
+        case "cancel":
+            return Change("cancellation")
+        case "timer":
+            return Change(f"end of the {what}", key)
+        case _:
+            return Change(what, key)
+
+
+@final
+class SweptDatabase(SimulatedDatabase):
+    """It shows each transaction that writes to the observer of the process that makes it."""
+
+    _is_outsider = False
+    _saved_actor: str | None = None
+
+    def changes(self) -> list[Change]:
+        """List the events that are stored; none if the run does not exist."""
+        return self.apply(partial(_changes_after, -1))
+
+    def at_once(self, call: Coroutine[Any, Any, A]) -> A:
+        """Make a call that needs only this database, as another process could at any moment."""
+        self._is_outsider = True
+        try:
+            call.send(None)
+        except StopIteration as stop:
+            return cast("A", stop.value)
+        finally:
+            self._is_outsider = False
+        raise AssertionError(f"{call!r} waits for something else than the database")
+
+    @override
+    async def save(self, name: str, version: int, state: str, reply: StoredReply) -> bool:
+        self._saved_actor = name  # nothing waits before `transact` takes it
+        return await super().save(name, version, state, reply)
+
+    @override
+    async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
+        transaction = Transaction(self, function, self._saved_actor)
+        self._saved_actor = None
+        process = current_world()
+        if self._is_outsider or not isinstance(process, Process):
+            return transaction.commit()
+        # A turn takes long, so there is one only if others can come first, or to notice a livelock.
+        process.steps += writes
+        if process.wake_ups.ready or not process.steps % _STEPS_BETWEEN_TURNS:
+            await asyncio.sleep(0)
+        with suppress(ProcessDied):
+            if writes and process.observer is not None:
+                return process.observer.transact(transaction)
+            if not process.is_dead:
+                return transaction.commit()
+        return await asyncio.Future[A]()  # for ever

@@ -1,0 +1,118 @@
+"""`Search`: chooses the trials of a sweep. Each trial that has run suggests further ones.
+
+A trial without a crash lists the points that it passes. From them follow:
+
+* a crash at each point, and from what the resumed run waits for, the downtimes;
+* the arrival of a withheld signal after each transaction;
+* a cancellation at each point, and a crash at each point of the finalizers that it starts.
+
+Three rules keep the number of trials proportional to the length of the run. A trial has at most one
+crash, one late signal and one cancellation. A point that several trials pass is used once. And the
+downtimes that no timer suggests are tried only in the first round of a loop.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Final, final
+
+from effactor_interpreters.testing.crash_sweep.trials import AFTER, LateSignal, Trial
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor_interpreters.testing.crash_sweep.execution import Execution, Resumption
+    from effactor_interpreters.testing.crash_sweep.trials import Point
+
+_MINUTE: Final = 60
+_HOUR: Final = 60 * _MINUTE
+_DAY: Final = 24 * _HOUR
+# A simulation begins at midnight. So a run resumes in the next minute, in the afternoon, and late
+# in the evening of another day, month and year.
+_DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
+_MAX_TIMERS: Final = 3  # that get a downtime of their own, besides the last one
+
+
+@final
+class Search:
+    """The trials that are still to run."""
+
+    def __init__(self, seed: int, late_signals: int, max_downtime: float) -> None:
+        """*late_signals* is the number of signals, or 0 if none may be late."""
+        self._max_downtime = max_downtime
+        self._trials = deque([Trial(seed)])
+        for number in range(late_signals):
+            self._trials.append(Trial(seed, late=LateSignal(number, "last")))
+        self._cancellations: deque[Trial] = deque()
+        self._places: set[str] = set()
+        self._kinds: set[str] = set()
+        self._first_of_their_kinds: set[Trial] = set()
+
+    def without_cancellation(self) -> Iterator[Trial]:
+        """Yield these trials, the simplest first. Call `learn` after each."""
+        while self._trials:
+            yield self._trials.popleft()
+
+    def with_cancellation(self) -> Iterator[Trial]:
+        """Yield the other trials, after those."""
+        self._trials = self._cancellations
+        self._kinds.clear()
+        return self.without_cancellation()
+
+    def learn(self, execution: Execution) -> None:
+        """Add the trials that follow from one that has passed."""
+        trial = execution.trial
+        if trial.crash is not None:
+            is_first_restart = not trial.downtime and _arrival_of(trial) not in {"down", "restart"}
+            if is_first_restart and execution.resumption is not None:
+                self._add_downtimes(trial, execution.resumption)
+        elif trial.cancel is not None:
+            if execution.history.has_steps_after_cancel():
+                for point in execution.points:
+                    self._add_crash(trial, point)
+        else:
+            self._add_points(trial, execution.points)
+            if trial.late is not None and trial.late.arrival == "last":
+                self._add_arrivals(trial, trial.late, execution.points)
+
+    def _add_points(self, trial: Trial, points: list[Point]) -> None:
+        # An `Again` can bring one trial to the same place twice, with other results behind it.
+        new_points = [point for point in points if point.place not in self._places]
+        self._places.update(point.place for point in new_points)
+        for point in new_points:
+            self._add_crash(trial, point)
+            if point.can_cancel:
+                self._cancellations.append(trial._replace(cancel=point.moment))
+
+    def _add_crash(self, trial: Trial, point: Point) -> None:
+        crash = trial._replace(crash=point.moment)
+        self._trials.append(crash)
+        if point.kind not in self._kinds:
+            self._kinds.add(point.kind)
+            self._first_of_their_kinds.add(crash)
+
+    def _add_arrivals(self, trial: Trial, late: LateSignal, points: list[Point]) -> None:
+        for point in points:
+            if point.is_withholding and point.moment.offset == AFTER:
+                self._trials.append(trial._replace(late=late._replace(arrival=point.moment)))
+
+    def _add_downtimes(self, trial: Trial, resumption: Resumption) -> None:
+        # One second after a timer is due; the restart itself has taken a millisecond.
+        timers = sorted({int(max(0, round(seconds, 2))) + 1 for seconds in resumption.timers})
+        downtimes = {it for it in timers[:_MAX_TIMERS] + timers[-1:] if it <= self._max_downtime}
+        is_in_step = trial.crash is not None and trial.crash.is_in_step
+        if trial in self._first_of_their_kinds:
+            # The points around the step have all of them, and a step has many awaits.
+            fixed = _DOWNTIMES[-1:] if is_in_step else _DOWNTIMES
+            downtimes.update(int(min(each, self._max_downtime)) for each in fixed)
+        elif is_in_step:
+            return
+        self._trials += [trial._replace(downtime=each) for each in sorted(downtimes) if each]
+        if trial.late is not None and resumption.lacks_signal:
+            down = trial._replace(downtime=max(downtimes, default=0))
+            self._trials.append(down._replace(late=trial.late._replace(arrival="down")))
+            self._trials.append(down._replace(late=trial.late._replace(arrival="restart")))
+
+
+def _arrival_of(trial: Trial) -> object:
+    return None if trial.late is None else trial.late.arrival

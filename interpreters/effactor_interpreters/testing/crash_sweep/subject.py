@@ -1,0 +1,159 @@
+"""`Subject`: the program that a sweep tests, and the user's functions around it."""
+
+from __future__ import annotations
+
+import inspect
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+
+from effactor.programs._program import Block
+from effactor.programs._structure import is_program
+from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.simulation.reports.explain import SWEEP
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import Program
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.virtual.registry import Actors
+
+    ProgramFunction = Callable[..., Program[Any, Any, Any]]
+
+RUN: Final = "sweep"
+FILE: Final = "sim.db"
+
+
+class GivenSignal(NamedTuple):
+    """One of the `signals` of a sweep."""
+
+    name: str
+    value: object
+
+
+class Release(NamedTuple):
+    """The code of a process.
+
+    Attributes:
+        program: The call that starts the run.
+        functions: The `programs` of its `Durable`.
+    """
+
+    program: Program[Any, Any, Any]
+    functions: Sequence[ProgramFunction]
+
+    def upgraded(self, new_functions: Sequence[ProgramFunction]) -> Release:
+        """Return the release in which these functions replace those of the same names."""
+        new = {_name_of("upgrade", each): each for each in new_functions}
+        old = {_name_of("programs", each): each for each in self.functions}
+        if not new.keys() & old.keys():
+            raise ValueError(
+                f"{SWEEP}: upgrade has {', '.join(new)}, which replaces none of {', '.join(old)}; "
+                "a run stores the name of its program, so give the new function the old name"
+            )
+        program: Any = self.program
+        replacement = new.get(program.function.function.__name__)
+        if replacement is not None:
+            program = replacement(*program.args, **program.kwargs)
+        return Release(program, list((old | new).values()))
+
+
+def release_of(program: Program[Any, Any, Any], others: Sequence[ProgramFunction]) -> Release:
+    """Make the release that has the function of this call, and the *others*."""
+    call: Any = program
+    if type(program) is not Block:
+        return Release(program, others)  # `Programs.call_of` says what is wrong with it
+
+    def function(*args: Any, **kwargs: Any) -> Program[Any, Any, Any]:
+        return Block(call.function, args, kwargs)
+
+    # A call knows only the body of its function, which is all that `Durable` looks at.
+    function.__effactor_program__ = call.function  # type: ignore[attr-defined]  # pyright: ignore[reportFunctionMemberAccess]
+    return Release(call, [*others, function])
+
+
+def _name_of(argument: str, function: Any) -> str:
+    if not hasattr(function, "__effactor_program__"):
+        expected = "a list of functions with @program, not called"
+        raise TypeError(f"{SWEEP}: {argument} must be {expected}, got {function!r}")
+    return str(function.__effactor_program__.function.__name__)
+
+
+@final
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Subject:
+    """The checked arguments of `crash_sweep` that each trial needs.
+
+    Attributes:
+        release: The code of the first process.
+        upgrade: The code of the second, if it differs.
+    """
+
+    release: Release
+    upgrade: Release | None
+    check: Callable[..., object] | None
+    setup: Callable[[], object] | None
+    on_start: Callable[[ActorSystem], object] | None
+    signals: Sequence[GivenSignal]
+    actors: Actors
+    handlers: Mapping[type[Any], Callable[[Any], Any]] | None
+    shared: Mapping[str, object] | None
+    max_steps: int
+
+    def durable(self, system: ActorSystem, release: Release) -> Durable:
+        """Make the `Durable` of a process."""
+        return Durable(
+            system,
+            FILE,
+            release.functions,
+            actors=self.actors,
+            handlers=self.handlers,
+            shared=self.shared,
+        )
+
+    async def reset(self, system: ActorSystem) -> None:
+        """Call `setup`."""
+        await _call(self.setup, system, system)
+
+    async def start(self, system: ActorSystem) -> None:
+        """Call `on_start`."""
+        await _call(self.on_start, system, system)
+
+    async def verify(self, outcome: Exit[Any, Any], system: ActorSystem) -> None:
+        """Call `check`, and raise if it fails."""
+        answer = await _call(self.check, outcome, system)
+        if answer is not None and not answer:
+            raise AssertionError(f"check returned {answer!r}; the run ended with {outcome!r}")
+
+
+async def _call(function: Callable[..., Any] | None, first: object, system: ActorSystem) -> object:
+    """Call a function of the user with the arguments that it needs, and wait for its answer."""
+    if function is None:
+        return None
+    args: list[object] = []
+    kwargs: dict[str, object] = {}
+    offered = [first, system]
+    for parameter in _parameters(function):
+        is_positional = parameter.kind <= parameter.VAR_POSITIONAL
+        if parameter.name == "system" and is_positional:
+            args.append(system)
+        elif parameter.name == "system":
+            kwargs["system"] = system
+        elif is_positional and parameter.default is parameter.empty and offered:
+            args.append(offered.pop(0))
+    answer = function(*args, **kwargs)
+    if inspect.isgenerator(answer) or inspect.isasyncgen(answer):
+        raise TypeError(f"{SWEEP}: {answer.__name__} is a generator, and has not run; add @program")
+    if is_program(answer):
+        return await system.run_free(answer)
+    if inspect.isawaitable(answer):
+        return await answer
+    return answer
+
+
+def _parameters(function: Callable[..., Any]) -> list[inspect.Parameter]:
+    try:
+        return list(inspect.signature(function).parameters.values())
+    except (TypeError, ValueError):  # a builtin such as `dict.clear`
+        return []

@@ -1,0 +1,318 @@
+"""`crash_sweep`: checks its arguments, runs the trials, and makes the verdict.
+
+A check such as `exit == Succeeded("paid")` describes a run that has finished, and would reject each
+cancelled one. A check such as "charges equal shipments" is an invariant, and a cancellation must
+keep it. They are told apart by one question: does the check accept `Interrupted()` when nothing has
+happened at all? Only then is the run cancelled. Otherwise the verdict says that it was not.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from contextlib import ExitStack
+from contextvars import copy_context
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
+
+from effactor._arguments import check_callable, check_type, waiting_time
+from effactor.errors import BadToken, RunStuck, Unencodable
+from effactor.programs._exits import Interrupted
+from effactor.programs._structure import is_program
+from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
+from effactor_interpreters.simulation.reports.explain import SWEEP
+from effactor_interpreters.simulation.sandbox.guard import guarded
+from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.testing.crash_sweep.audit import Audit
+from effactor_interpreters.testing.crash_sweep.execution import MAX_ROUNDS, Execution
+from effactor_interpreters.testing.crash_sweep.processes import Process
+from effactor_interpreters.testing.crash_sweep.search import Search
+from effactor_interpreters.testing.crash_sweep.set_order import can_order_sets, lists_ignore_order
+from effactor_interpreters.testing.crash_sweep.story import story_of
+from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Subject, release_of
+from effactor_interpreters.testing.crash_sweep.trials import Trial
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from effactor.programs._program import Program
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+    from effactor_interpreters.runtime.virtual.registry import Actors
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+_OUT_OF_FUEL: Final = VirtualOwner.out_of_fuel
+
+
+def crash_sweep(
+    program: Program[Any, Any, Any],
+    check: Callable[..., object] | Program[Any, Any, Any] | None = None,
+    *,
+    actors: Actors = (),
+    programs: Sequence[Callable[..., Program[Any, Any, Any]]] = (),
+    upgrade: Sequence[Callable[..., Program[Any, Any, Any]]] = (),
+    handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
+    shared: Mapping[str, object] | None = None,
+    signals: Mapping[str, object] | Sequence[tuple[str, object]] = (),
+    setup: Callable[[], object] | None = None,
+    on_start: Callable[[ActorSystem], object] | None = None,
+    max_downtime: float = math.inf,
+    late_signals: bool = True,
+    cancel: bool = True,
+    temporal: bool = False,
+    seed: int = 0,
+    max_steps: int = MAX_STEPS,
+    token: str | None = None,
+) -> Verdict:
+    """Crash, delay and cancel a durable run at each of its points, and check each result.
+
+    The program runs in the simulator, on the real `Durable` and its SQL, once for each trial:
+
+    * The process dies before or after a transaction, or at an await inside a step. It does nothing
+      more: the check sees no effect of a `finally`, a finalizer or `on_stopped`.
+    * The next process resumes the run at once, after each timer is due, and after a minute, 13
+      hours and 403 days. So the outcome may differ from that without a crash: check an invariant.
+    * Each signal comes early, after each transaction, while the process is down, or never. A run
+      that would wait for ever gets it at last, so each run ends.
+    * The run is cancelled at each point, and the process dies at each point of its finalizers.
+
+    The sweep also fails if the body of a program reads a clock, draws a random value, calls
+    `hash()`, or begins steps that depend on the order of a set.
+
+    It is a search, and no proof. A verdict that passes names what it has never reached. In a test,
+    write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
+
+    Args:
+        program: A call of a function with `@program`, such as `checkout("ada")`.
+        check: A function with `def`, `async def` or `@program`, which is called after each run; or
+            a program. It may take the run's `Exit`, such as `Succeeded(5)`, and as a second
+            argument, or by the name `system`, the live `ActorSystem`. It fails by raising, or by
+            returning a false value other than None. Without it, the run must end without a defect;
+            a failure such as `Timeout` passes. A stuck or endless run always fails.
+        actors: The virtual actors, as for `Durable`.
+        programs: Further functions with `@program`, for `Again`.
+        upgrade: Functions with `@program` that replace those of the same names after each crash,
+            as a deployment does. A run that is stuck then fails the sweep, with its reason.
+        handlers: As for `Durable`.
+        shared: As for `Durable`. These objects survive the crash, as variables of modules do.
+        signals: Names and values, as `{"approved": 500}` or a list of pairs. Each is sent at most
+            once, and those of one name in their order.
+        setup: Is called before each run, but not at the restart. It resets the fakes of the outside
+            world, which survive the crash, as `setup=charges.clear` does.
+        on_start: Is called with the system of each process, before the run starts or resumes. It
+            may be async, and spawns plain actors.
+        max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
+        late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists.
+        cancel: Whether the run may be cancelled; *check* then gets `Interrupted()`. It is first
+            asked about this exit without any run. If it fails then, as `exit == Succeeded(5)` does,
+            it demands a finished run: none is cancelled, and the verdict says so.
+        temporal: Whether the sweep fails for a step that cannot travel to a worker of Temporal,
+            such as the call of a closure. Otherwise the verdict only names it.
+        seed: Chooses the order of concurrent steps, and random numbers.
+        max_steps: Number of simulated events after which a process counts as a livelock.
+        token: `Failure.token` of a sweep: only this trial is run, with its seed.
+
+    Returns:
+        The result, with the first failure if there is one; it has no page for `Failure.html`.
+        Otherwise `left_out` has the timeouts and branches that were never reached, and the limits
+        of the sweep. `exhausted` is never true.
+
+    Raises:
+        BadToken: If *token* is not from a sweep, or the run ends before its crash or cancellation.
+        ValueError: If *upgrade* replaces no program.
+    """
+    checker: Any = (lambda: check) if is_program(check) else check
+    for name, function in {"check": checker, "setup": setup, "on_start": on_start}.items():
+        check_callable(SWEEP, name, function, "a function", optional=True)
+    for name, functions in {"programs": programs, "upgrade": upgrade}.items():
+        check_type(SWEEP, name, functions, list | tuple, "a list of functions with @program")
+    for name, flag in {"late_signals": late_signals, "cancel": cancel}.items():
+        check_type(SWEEP, name, flag, bool, "True or False")
+    check_seed(SWEEP, seed)
+    check_count(SWEEP, "max_steps", max_steps)
+    waiting_time(SWEEP, max_downtime, "max_downtime")
+    release = release_of(program, programs)
+    subject = Subject(
+        release=release,
+        upgrade=release.upgraded(upgrade) if upgrade else None,
+        check=checker,
+        setup=setup,
+        on_start=on_start,
+        signals=_signals_of(signals),
+        actors=actors,
+        handlers=handlers,
+        shared=shared,
+        max_steps=max_steps,
+    )
+    with guarded(), ExitStack() as cleanup:
+        patches = Patches()
+        cleanup.callback(patches.undo)
+        patches.put_inside(VirtualOwner, "out_of_fuel", _out_of_fuel)
+        sweep = _Sweep(subject, cleanup, needs_travel=temporal)
+        if token is not None:
+            return sweep.replay(token)
+        search = Search(seed, len(subject.signals) if late_signals else 0, max_downtime)
+        return sweep.search(search, seed, may_cancel=cancel)
+
+
+def _signals_of(signals: Any) -> list[GivenSignal]:
+    expected = "a dict, or a list of pairs"
+    check_type(SWEEP, "signals", signals, Mapping | list | tuple, expected)
+    pairs: list[Any] = list(signals.items() if hasattr(signals, "items") else signals)
+    for pair in pairs:
+        match pair:
+            case (str(), _):
+                continue
+            case _:
+                raise TypeError(f"{SWEEP}: signals must be {expected}, got {signals!r}")
+    return [GivenSignal(*pair) for pair in pairs]
+
+
+def _out_of_fuel(world: SimulatedWorld, owner: VirtualOwner, fiber: Fiber) -> bool:
+    """Raise `Livelock` in a program that loops without a step."""
+    world.refuel("/run")
+    return _OUT_OF_FUEL(owner, fiber)
+
+
+class _SweepVerdict(Verdict):
+    @override
+    def __str__(self) -> str:
+        return "\n".join([super().__str__(), *(f"  {line}" for line in self.left_out)])
+
+    __repr__ = __str__  # of `assert verdict.ok`, pytest shows its beginning and its end
+
+
+@final
+class _Sweep:
+    """The trials of one call, and what they have shown."""
+
+    def __init__(self, subject: Subject, dead: ExitStack, *, needs_travel: bool) -> None:
+        self._subject = subject
+        self._dead = dead
+        self._needs_travel = needs_travel
+        self._runs = 0
+        self._audit = Audit()
+        self._failure: Failure | None = None
+        # It waits for the end of the search, because a crash shows better what the harm is.
+        self._impure: Failure | None = None
+        self._travel_errors: dict[str, Unencodable] = {}  # by their reasons
+        self._travelled: set[str] = set()  # the texts of the steps
+        self._not_covered: dict[str, None] = {}
+
+    def replay(self, token: str) -> Verdict:
+        """Run the trial of a token."""
+        trial = Trial.from_token(token)
+        if trial.late is not None and trial.late.number >= len(self._subject.signals):
+            raise BadToken(token, "it delays a signal that is not in signals=")
+        execution = self._run(trial)
+        has_missed_crash = trial.crash is not None and not execution.crashed_at
+        has_missed_cancel = trial.cancel is not None and not execution.cancelled_at
+        if execution.error is None and (has_missed_crash or has_missed_cancel):
+            what = "crash" if has_missed_crash else "cancellation"
+            raise BadToken(token, f"the run ends before this {what}; sweep again without a token")
+        return self._verdict(trial.seed)
+
+    def search(self, search: Search, seed: int, *, may_cancel: bool) -> Verdict:
+        """Run trials until one fails, or none is left."""
+        self._run_all(search, search.without_cancellation())
+        if self._failure is None and self._impure is None and may_cancel:
+            if self._check_accepts_cancellation(seed):
+                self._run_all(search, search.with_cancellation())
+            else:
+                reason = "the check rejects a run that is cancelled before it has done anything"
+                self._not_covered[f"cancellation, because {reason}"] = None
+        return self._verdict(seed)
+
+    def _run_all(self, search: Search, trials: Iterable[Trial]) -> None:
+        for trial in trials:
+            execution = self._run(trial)
+            if self._failure is not None:
+                return
+            search.learn(execution)
+
+    def _check_accepts_cancellation(self, seed: int) -> bool:
+        subject = self._subject
+
+        async def main(system: ActorSystem) -> None:
+            await subject.reset(system)
+            durable = subject.durable(system, subject.release)
+            await subject.start(system)
+            async with durable:
+                await subject.verify(Interrupted(), system)
+
+        return (
+            subject.check is None or Process(seed).live(main, subject.max_steps, copy_context()).ok
+        )
+
+    def _run(self, trial: Trial) -> Execution:
+        self._runs += 1
+        execution = Execution(self._subject, trial, self._dead)
+        execution.run()
+        error = execution.error
+        if error is not None and not execution.has_started:
+            raise error  # an argument is wrong
+        if execution.has_skipped_awaits:
+            self._not_covered[f"more than {MAX_ROUNDS} rounds of a loop inside a step"] = None
+        self._try_travel(execution)
+        if self._needs_travel:
+            error = error or next(iter(self._travel_errors.values()), None)
+        if error is not None:
+            story = [*story_of(execution, self._subject)]
+            if self._impure is not None and isinstance(error, RunStuck):
+                story.append(self._impure.deviations[0])
+            self._failure = self._failure_of(execution, error, story)
+        elif self._impure is None:
+            impurity = self._audit.inspect(execution.history, execution.parts.environment)
+            if impurity is not None:
+                story = [impurity.cause, "a replay of the finished run has shown that"]
+                self._impure = self._failure_of(execution, impurity.error, story)
+        return execution
+
+    def _try_travel(self, execution: Execution) -> None:
+        steps = [step for step in execution.history.steps if step.text not in self._travelled]
+        if not steps:
+            return
+        travel = Travel(execution.parts.environment.programs)
+        for step in steps:
+            self._travelled.add(step.text)
+            try:
+                travel.dumps(step.operation)
+            except Unencodable as error:
+                self._travel_errors.setdefault(error.reason, Unencodable(step.text, error.reason))
+
+    def _failure_of(self, execution: Execution, error: BaseException, story: list[str]) -> Failure:
+        token = execution.trial.token()
+        trace = execution.trace
+        return Failure(error, token, tuple(story), trace, schedule=self._runs, strategy=SWEEP)
+
+    def _verdict(self, seed: int) -> Verdict:
+        failure = self._failure or self._impure
+        return _SweepVerdict(
+            ok=failure is None,
+            runs=self._runs,
+            exhausted=False,
+            failure=failure,
+            bound=None,
+            strategy=SWEEP,
+            seed=seed,
+            left_out=() if failure is not None else tuple(self._limits()),
+        )
+
+    def _limits(self) -> Iterator[str]:
+        for text in self._audit.reach.unreached():
+            yield f"never reached: {text}"
+        for error in self._travel_errors.values():
+            yield f"not on Temporal: {error}"
+        for text in self._not_covered:
+            yield f"not tried: {text}"
+        if not can_order_sets():
+            yield "not tried: other orders of sets, which this Python does not allow"
+        elif lists_ignore_order():
+            yield "not tried: other orders of list(a_set), which this Python does not allow"
+        yield "not tried: a second crash of one run, other orders of events, failures of your fakes"
+        yield "variables of modules, and objects in shared=, survive its crashes, but no real one"

@@ -1,0 +1,137 @@
+"""`Trial`: what happens to one run of a sweep, and its token."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, Literal, NamedTuple, Self
+
+from effactor.errors import BadToken
+
+BEFORE: Final = 0
+AFTER: Final = 1
+
+_TOKEN: Final = re.compile(
+    r"crash-(?P<crash>0|\d+\.\d+)-down-(?P<downtime>\d+)"
+    r"(-cancel-(?P<cancel>\d+\.\d+))?"
+    r"(-signal-(?P<signal>\d+)-(?P<arrival>last|down|restart|\d+\.\d+))?"
+    r"-seed-(?P<seed>\d+)"
+)
+
+
+class Moment(NamedTuple):
+    """A moment in the first process of a run. Trials agree on it as long as they do the same.
+
+    Attributes:
+        transaction: The number of a transaction that writes, from 1.
+        offset: `BEFORE` or `AFTER` it. Higher numbers count the awaits of steps that follow it.
+    """
+
+    transaction: int
+    offset: int
+
+    @property
+    def is_in_step(self) -> bool:
+        """Whether it is at an await."""
+        return self.offset > AFTER
+
+    def dumps(self) -> str:
+        """Write it for a token."""
+        return f"{self.transaction}.{self.offset}"
+
+    @classmethod
+    def loads(cls, text: str) -> Self:
+        """Read what `dumps` has written."""
+        transaction, offset = text.split(".")
+        return cls(int(transaction), int(offset))
+
+
+class Point(NamedTuple):
+    """A moment that a run has passed.
+
+    Attributes:
+        moment: When.
+        kind: What happens there, without arguments: it is the same in each round of a loop.
+        place: Equal for points of two trials at which the program has come equally far.
+        can_cancel: Whether a cancellation that comes here differs from one at the next point.
+        is_withholding: Whether a late signal has not been sent yet.
+    """
+
+    moment: Moment
+    kind: str
+    place: str
+    can_cancel: bool
+    is_withholding: bool
+
+
+Arrival = Moment | Literal["last", "down", "restart"]
+"""When a late signal comes.
+
+"last" means only when the run can do nothing else, so never if it ends without the signal. "down"
+and "restart" mean the beginning and the end of the downtime.
+"""
+
+
+class LateSignal(NamedTuple):
+    """A signal that is withheld, together with the later ones of its name.
+
+    Attributes:
+        number: Its index in `signals`.
+        arrival: When it is sent.
+    """
+
+    number: int
+    arrival: Arrival
+
+
+class Trial(NamedTuple):
+    """What happens to one run.
+
+    Attributes:
+        seed: Of the order of concurrent steps, and of random numbers.
+        crash: When the process dies; None for never.
+        downtime: Seconds until the next process starts.
+        cancel: When the run is cancelled; None for never.
+        late: None if each signal is sent as soon as the run exists.
+    """
+
+    seed: int
+    crash: Moment | None = None
+    downtime: int = 0
+    cancel: Moment | None = None
+    late: LateSignal | None = None
+
+    def token(self) -> str:
+        """Write it as a text that `from_token` reads."""
+        crash = "0" if self.crash is None else self.crash.dumps()
+        token = f"crash-{crash}-down-{self.downtime}"
+        if self.cancel is not None:
+            token += f"-cancel-{self.cancel.dumps()}"
+        if self.late is not None:
+            arrival = self.late.arrival
+            when = arrival.dumps() if isinstance(arrival, Moment) else arrival
+            token += f"-signal-{self.late.number}-{when}"
+        return f"{token}-seed-{self.seed}"
+
+    @classmethod
+    def from_token(cls, token: str) -> Self:
+        """Read a token, or raise `BadToken`."""
+        found = _TOKEN.fullmatch(str(token))
+        if found is None:
+            raise BadToken(token, "it is not the token of a crash sweep")
+        trial = cls(int(found["seed"]), downtime=int(found["downtime"]))
+        if found["crash"] != "0":
+            trial = trial._replace(crash=Moment.loads(found["crash"]))
+        if found["cancel"]:
+            trial = trial._replace(cancel=Moment.loads(found["cancel"]))
+        if found["signal"]:
+            late = LateSignal(int(found["signal"]), _arrival_of(found["arrival"]))
+            trial = trial._replace(late=late)
+        return trial
+
+
+def _arrival_of(text: str) -> Arrival:
+    match text:
+        case "last" | "down" | "restart":
+            return text
+        case _:
+            return Moment.loads(text)
