@@ -283,7 +283,7 @@ def test_prune_deletes_the_old_replies_in_postgres(
 
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     evil = "'a' || char(27, 10, 13, 127, 155, 8238) || 'b'"
-    waits = f"json_array(json_object('position', '0', 'kind', 'step', 'text', {evil}))"
+    waits = f"json_array(json_array('0', 'step', {evil}))"
     sql(f"UPDATE runs SET call = {evil}, reason = {evil}, waits = {waits}")  # noqa: S608
     sql(f"UPDATE events SET what = {evil}, body = {evil}")  # noqa: S608
     shows = [f"show shop.db waiting --format {each}" for each in ("text", "mermaid", "html")]

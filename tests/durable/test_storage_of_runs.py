@@ -14,7 +14,7 @@ from lives import DAY, as_main, events_of, life, outsider, process, simulated, s
 
 from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, program, pure
 from effactor.errors import RunCancelled, RunStuck
-from effactor_interpreters.durable.events import Reaction
+from effactor_interpreters.durable.events import Reaction, Wait
 from effactor_interpreters.storage.database import Database
 
 if TYPE_CHECKING:
@@ -179,7 +179,7 @@ async def test_a_run_has_its_program_its_waits_and_its_reason_as_fields(file: Pa
         await durable.start(counting(0), id="r")
         await waiting(durable)
     [(waits, running_since)] = sql(file, "SELECT waits, state_changed FROM runs")
-    assert json.loads(waits)[0]["kind"] == "signal"
+    assert Wait(*json.loads(waits)[0]).kind == "signal"
     sql(file, "UPDATE events SET reaction = replace(reaction, 'go', 'stop')")
     async with process(counting, path=file) as durable:
         with pytest.raises(RunStuck):

@@ -96,10 +96,11 @@ class Reaction:
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
 
-    begun: dict[str, Entry] = field(default_factory=dict[str, Entry])
-    cancelled: list[str] = field(default_factory=list[str])
-    received: dict[str, int] = field(default_factory=dict[str, int])
-    patches: list[str] = field(default_factory=list[str])
+    # Not `dict[str, Entry]` as a factory: to call that takes ten times as long, at each step.
+    begun: dict[str, Entry] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    cancelled: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
+    received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
 

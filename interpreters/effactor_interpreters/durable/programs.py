@@ -96,13 +96,17 @@ class Programs:
         except Unencodable as error:
             reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # its place in that list
             raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
-        digest = self.values.digest
         not_default = {
             parameter: value
             for parameter, value in arguments.items()
-            if digest(value) != digest(signature.parameters[parameter].default)
+            if not self._is_default(value, signature.parameters[parameter])
         }
-        return ProgramCall(name, text, digest([name, not_default]), body)
+        return ProgramCall(name, text, self.values.digest([name, not_default]), body)
+
+    def _is_default(self, value: object, parameter: inspect.Parameter) -> bool:
+        if parameter.default is parameter.empty:
+            return False
+        return self.values.digest(value) == self.values.digest(parameter.default)
 
     def _signature_of(self, where: str, program: Any) -> inspect.Signature:
         if not isinstance(a_program(where, "program", program), Block):

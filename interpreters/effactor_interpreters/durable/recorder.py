@@ -25,6 +25,7 @@ from effactor_interpreters.storage.values import is_same_digest
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
+_NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"
 _WAY_OUT: Final = "restore the code, and put the change behind free_patched"
 
@@ -70,7 +71,7 @@ class Recorder:
     def start(self, event: Event) -> None:
         """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
         self._event = event
-        self.stored = Reaction() if event.reaction == "{}" else Reaction.loads(event.reaction)
+        self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
         self.found = Reaction()
 
     def forget_journal(self) -> None:
@@ -146,7 +147,8 @@ class Recorder:
         if self._swapped is not None:
             swapped = "has exchanged it with another branch that begins in the same way"
             return Difference(self._swapped.position, f"`{self._swapped.text}`", swapped)
-        if stored == found:
+        is_new = stored is _NO_REACTION and not self._event.is_settled
+        if is_new or stored == found:
             return None
         return next(self._differences(texts, does), None)
 

@@ -102,14 +102,15 @@ def _identify_invocation(invocation: _Invocation, values: Values) -> Identity:
         # As positions, so that neither the spelling nor the name of a parameter counts.
         args = bound.args
         kwargs = bound.kwargs
+    arguments = [args, kwargs] if kwargs else args
     if (shared_as := values.shared_name(function)) is not None:
-        return Identity(shared_as, [args, kwargs])
+        return Identity(shared_as, arguments)
     name = getattr(function, "__name__", None)
     if not isinstance(name, str) or name == "<lambda>":
         # No name says what it does. So it must be a value, or the digest refuses it.
-        return Identity(class_of(function).__name__, [args, kwargs, function])
+        return Identity(class_of(function).__name__, [arguments, function])
     owner = values.shared_name(getattr(function, "__self__", function))
-    return Identity(name if owner is None else f"{owner}.{name}", [args, kwargs])
+    return Identity(name if owner is None else f"{owner}.{name}", arguments)
 
 
 def _identify_call(call: Call[Any], values: Values) -> Identity:

@@ -116,7 +116,7 @@ class TemporalEngine:
             if not task.cancelling():
                 task.cancel()
 
-    async def close(self, *, is_orderly: bool) -> None:  # noqa: ARG002 - Temporal counts crashes
+    async def close(self, *, is_orderly: bool) -> None:
         """Wait until the worker has reported its last outcomes, and has ended."""
         if self._worker is None or self._review is None:
             return

@@ -94,7 +94,7 @@ class RunWorkflow:
         self._is_woken = True
 
     @workflow.run
-    async def run(self, inputs: Sequence[RawValue]) -> RawValue:  # noqa: ARG002 - as for __init__
+    async def run(self, inputs: Sequence[RawValue]) -> RawValue:
         """Run the program of the workflow's name."""
         handle = self.host.admit(self._run)
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import class_of, naming, quoted
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._codecs import Conversion
 
+_NO_CONTEXT: Final = nullcontext()
 _EXITS: Final = (Succeeded, FailedWith, Died, Interrupted)
 
 
@@ -74,7 +76,8 @@ class Values:
 
     def naming_shared(self) -> AbstractContextManager[None]:
         """Return a context in which all quoted texts have `<name>` for a shared object."""
-        return naming(self._vocabulary.shared)
+        shared = self._vocabulary.shared
+        return naming(shared) if shared.by_name else _NO_CONTEXT
 
     def name(self, cls: type[Any]) -> str:
         """Return the name of a class in keys: without its module, and as before any rename."""
