@@ -11,7 +11,7 @@ import threading
 import types
 from collections import Counter, OrderedDict, defaultdict, deque
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, time, timedelta, timezone
 from decimal import Decimal
 from fractions import Fraction
@@ -220,3 +220,23 @@ def test_no_forgery_touches_a_shared_object_or_raises_another_error(text: str) -
         VALUES.loads(text)
     assert touched == []
     assert len(shown(text)) < 10 * len(text)
+
+
+def touch(what: str = "factory") -> Any:
+    touched.append(what)
+
+
+@dataclass
+class Basket:
+    items: object = field(default_factory=touch)
+
+
+def test_a_forged_value_can_run_a_default_factory_and_a_registered_decode() -> None:
+    """SECURITY.md says so."""
+    touched.clear()
+    codec = Codec().with_(Temporary, name="temporary", encode=str, decode=touch)
+    values = Values(conversions=codec.conversions)
+    values.loads(json.dumps({f"${HERE}:Basket": {}}))
+    values.loads(json.dumps({"$registered": ["temporary", "decode"]}))
+    assert touched == ["factory", "decode"]
+    touched.clear()
