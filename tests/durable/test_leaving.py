@@ -7,9 +7,9 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Book, Note, as_main, life, simulated
+from lives import DAY, Book, Note, as_main, events_of, life, process, simulated
 
-from effactor import ActorSystem, Program, free_ask, free_call, free_sleep, virtual
+from effactor import ActorSystem, Program, free_ask, free_call, free_sleep, race, virtual
 from effactor.errors import RunSuspended
 from effactor.interpreters import Durable
 
@@ -121,3 +121,27 @@ async def now_after_a_second(system: ActorSystem) -> None:
 @simulated
 async def test_an_urgent_shutdown_shortens_the_wait(end: Any, seconds: float) -> None:
     assert await seconds_to_end(Steps().two(60), end) == seconds
+
+
+async def slow_to_cancel() -> None:
+    try:
+        await asyncio.sleep(DAY)
+    finally:
+        await asyncio.sleep(3)
+
+
+@simulated
+async def test_a_step_that_waits_for_a_cancelled_one_does_not_start_meanwhile() -> None:
+    steps = Steps()
+    await seconds_to_end(race(free_call(slow_to_cancel), free_sleep(0.5)).then(steps.two(0)))
+    assert steps.started == []
+
+
+@simulated
+async def test_the_last_outcome_is_stored_while_the_run_waits_for_its_losers() -> None:
+    body = race(free_call(slow_to_cancel), free_call(Steps().take, "winner", 1))
+    async with process(main := as_main(body)) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(2)
+        assert [event.kind for event in await events_of(durable)] == ["start", "step"]
+    assert await life(body) == "winner"

@@ -10,10 +10,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from lives import DAY, as_main, events_of, life, outsider, process, simulated, slow, until
 
 from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, program, pure
 from effactor.errors import RunCancelled, RunStuck
+from effactor.interpreters import explore
 from effactor_interpreters.durable.events import Reaction, Wait
 from effactor_interpreters.storage.database import Database
 
@@ -97,6 +99,21 @@ async def test_a_timeout_reads_the_inbox_before_it_fires(file: Path) -> None:
 
     body = gather([free_signal("go").timeout(0.05), free_call(signal_from_outside).then(pure(1))])
     assert await life(body, path=file) == [7, 1]
+
+
+def test_signals_that_come_between_commits_are_each_received_once() -> None:
+    receive = free_signal("n").tap(lambda number: free_call(abs, number))
+    main = as_main(gather([receive] * 6, concurrency=1))
+
+    async def scenario() -> None:
+        async with process(main) as durable:
+            await durable.start(main(), id="r")
+            for number in range(6):
+                await durable.signal("r", "n", number)
+            assert await durable.result("r") == [*range(6)]
+
+    verdict = explore(scenario, schedules=scaled(40), strategy="random")
+    assert verdict.ok, str(verdict)
 
 
 @pytest.mark.parametrize(

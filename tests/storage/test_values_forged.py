@@ -237,6 +237,6 @@ def test_a_forged_value_can_run_a_default_factory_and_a_registered_decode() -> N
     codec = Codec().with_(Temporary, name="temporary", encode=str, decode=touch)
     values = Values(conversions=codec.conversions)
     values.loads(json.dumps({f"${HERE}:Basket": {}}))
-    values.loads(json.dumps({"$registered": ["temporary", "decode"]}))
+    values.loads(json.dumps({"$registered": ["temporary", "decode", ""]}))
     assert touched == ["factory", "decode"]
     touched.clear()
