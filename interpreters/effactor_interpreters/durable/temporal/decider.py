@@ -49,7 +49,6 @@ _MAX_LOSSES: Final = 5
 _ROOM: Final = 1_800_000
 _MAX_TIMER_DELAYS: Final = 100  # decisions with new steps, for which a due timer waits
 _DOWNTIME: Final = 10.0  # seconds after which a step or an outcome counts as left over from one
-_BLOCKED: Final = 0.2  # seconds without a turn, from which an event loop counts as blocked
 # Seconds until a held timer is looked at again. Each look adds events to the history.
 _SHORTEST_HOLD: Final = 0.1
 _LONGEST_HOLD: Final = 30.0
@@ -317,12 +316,12 @@ def _losses(ledger: Ledger, news: StepNews) -> int:
 
 def _blocks(step: PendingStep, due: float) -> bool:
     """Tell whether a step has kept its event loop from a turn since a timer became due."""
-    if not step.has_worker:
+    if not step.has_worker or step.heartbeat is None:
         return False
-    if step.heartbeat is None or step.heartbeat.phase == "first turn":
-        return step.heartbeat is not None
+    if step.heartbeat.phase == "first turn":
+        return True
     blocked_for = step.heartbeat.blocked_for
-    return blocked_for > _BLOCKED and step.heartbeat_at - blocked_for < due
+    return blocked_for > 0 and step.heartbeat_at - blocked_for < due
 
 
 def _is_about_to_begin(step: PendingStep, now: float) -> bool:

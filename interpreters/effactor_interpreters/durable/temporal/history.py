@@ -48,7 +48,7 @@ class Heartbeat(NamedTuple):
 
     Attributes:
         phase: "queued" before it begins, and "waiting" once it has let the event loop run.
-        blocked_for: The seconds for which that event loop has had no turn.
+        blocked_for: The seconds since that event loop has last answered; 0 if it answers now.
     """
 
     phase: StepPhase

@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 
 FIRST_HEARTBEAT: Final = 0.1  # seconds; a due timer waits for it
 HEARTBEAT_INTERVAL: Final = 0.5  # seconds; a step learns by its heartbeats that it is cancelled
-BLOCKED_TOO_LONG: Final = 5.0  # seconds, after which work that has not begun goes to other workers
 _SUSPECT_LOSSES: Final = 2
 _SUSPECT_TURN: Final = 2.0  # seconds for which such a step is the only one
 
@@ -130,16 +129,18 @@ class StepActivity:
         """Send heartbeats until a step has ended."""
         pause = FIRST_HEARTBEAT
         while True:
+            blocked_for = 0.0
             try:
                 await asyncio.wait([handover.result], timeout=pause)
+                if not handover.result.done():
+                    blocked_for = await self._loop.blocked_for()
             except asyncio.CancelledError:
                 handover.cancel()
             if handover.result.cancelled():
                 return _Performed("interrupted")
             if handover.result.done():
                 return handover.result.result()
-            blocked_for = self._loop.blocked_for()
-            if blocked_for > BLOCKED_TOO_LONG and handover.take_back():
+            if handover.take_back_if_overdue():
                 raise not_now("the event loop of this worker is blocked")
             activity.heartbeat(_phase_of(handover), blocked_for)
             pause = HEARTBEAT_INTERVAL

@@ -7,12 +7,16 @@ import threading
 import time
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, final
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
 A = TypeVar("A")
+
+_SOON: Final = 0.05  # seconds in which a loop that is not blocked answers
+_OVERDUE: Final = 5.0  # seconds after which work that has not begun is better given to others
 
 
 @final
@@ -26,7 +30,8 @@ class SystemLoop:
     def __init__(self) -> None:
         self.tasks: dict[asyncio.Task[Any], None] = {}
         self._loop = asyncio.get_running_loop()
-        self._asked_at: float | None = None  # until the loop has answered
+        self._answer: asyncio.Future[None] | None = None
+        self._answered_at = time.monotonic()
 
     @property
     def is_closed(self) -> bool:
@@ -38,17 +43,18 @@ class SystemLoop:
         with suppress(RuntimeError):
             self._loop.call_soon_threadsafe(function)
 
-    def blocked_for(self) -> float:
-        """Return for how many seconds the loop has not answered an earlier call of this method."""
-        asked_at = self._asked_at
-        if asked_at is not None:
-            return time.monotonic() - asked_at
-        self._asked_at = time.monotonic()
-        self.call_soon(self._answer)
-        return 0.0
+    async def blocked_for(self) -> float:
+        """Return 0 if the loop answers soon; otherwise the seconds since it has last answered."""
+        if self._answer is None or self._answer.done():
+            answer: Future[None] = Future()
+            self._answer = asyncio.wrap_future(answer)
+            self.call_soon(partial(self._reply, answer))
+        answered, _ = await asyncio.wait([self._answer], timeout=_SOON)
+        return 0.0 if answered else time.monotonic() - self._answered_at
 
-    def _answer(self) -> None:
-        self._asked_at = None
+    def _reply(self, answer: Future[None]) -> None:
+        self._answered_at = time.monotonic()
+        answer.set_result(None)
 
 
 @final
@@ -67,20 +73,24 @@ class Handover(Generic[A]):
         self._work = work
         self._ended: Future[A] = Future()
         self._task: asyncio.Task[None] | None = None
-        self._lock = threading.Lock()  # decides between the beginning and `take_back`
+        self._lock = threading.Lock()  # decides between the beginning and taking it back
         self.result: asyncio.Future[A] = asyncio.wrap_future(self._ended)
+        self._made_at = time.monotonic()
         self.has_begun: bool = False
         self.has_waited: bool = False
         loop.call_soon(self._create_task)
 
-    def take_back(self) -> bool:
-        """Make sure that the coroutine never begins; return False if it has begun."""
+    def take_back_if_overdue(self) -> bool:
+        """Make sure that it never begins, if it has not for some seconds; return whether so."""
+        return time.monotonic() - self._made_at > _OVERDUE and self._take_back()
+
+    def _take_back(self) -> bool:
         with self._lock:
             return not self.has_begun and self._ended.cancel()
 
     def cancel(self) -> None:
         """Cancel the coroutine, once."""
-        if not self.take_back():
+        if not self._take_back():
             self._loop.call_soon(self._cancel_task)
 
     def _cancel_task(self) -> None:

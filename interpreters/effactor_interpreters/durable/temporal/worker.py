@@ -42,7 +42,6 @@ from effactor_interpreters.durable.temporal.ledger import (
 )
 from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, unpacked
 from effactor_interpreters.durable.temporal.step_activity import (
-    BLOCKED_TOO_LONG,
     FIRST_HEARTBEAT,
     HEARTBEAT_INTERVAL,
     StepActivity,
@@ -55,6 +54,8 @@ A = TypeVar("A")
 
 SHUTDOWN_TIMEOUT: Final = 15.0  # seconds; without its server, a worker does not end
 _PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
+_QUIET: Final = 0.15  # seconds without a decision, after which a leaving worker stops to poll
+_QUIET_ATTEMPTS: Final = 6
 _REMEMBERED: Final = 100_000  # stuck runs
 
 
@@ -96,6 +97,7 @@ class TemporalWorker:
         self._step_loop = SystemLoop()
         self._decision_loop = SystemLoop()
         self._steps = StepActivity(state, self._step_loop)
+        self._was_busy = False
         self._handles = count()
         self._cached: dict[int, _CachedRun] = {}
         self._misfits: dict[str, _Misfit] = {}  # by Temporal's run id
@@ -184,6 +186,9 @@ class TemporalWorker:
             max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
             sticky_queue_schedule_to_start_timeout=timedelta(seconds=2),  # if this worker is lost
             graceful_shutdown_timeout=timedelta(days=1),  # the engine cancels the steps
+            # The workflow then runs in this thread, which is cheaper, and has no limit of 2 s,
+            # which a step that holds the interpreter's lock would make it exceed.
+            debug_mode=True,
         )
         running = asyncio.create_task(worker.run())
         self._created.set_result(None)
@@ -192,8 +197,17 @@ class TemporalWorker:
         while not (running.done() or leaving.done() or self._step_loop.is_closed):
             await asyncio.wait([running, leaving], timeout=1, return_when=asyncio.FIRST_COMPLETED)
         if not running.done():
+            await self._wait_until_quiet()
             await worker.shutdown()
         await running
+
+    async def _wait_until_quiet(self) -> None:
+        """Temporal drops a workflow task that arrives during a shutdown; it waits 10 s then."""
+        for _ in range(_QUIET_ATTEMPTS):
+            self._was_busy = False
+            await asyncio.sleep(_QUIET)
+            if not self._was_busy:
+                return
 
     # ------------------------------------------------------------ for its workflows
 
@@ -205,6 +219,7 @@ class TemporalWorker:
 
     def offer(self, handle: int, ledger: Ledger) -> None:
         """Take what the next local decision is about."""
+        self._was_busy = True
         self._cached[handle].ledger = ledger
 
     def release(self, handle: int) -> None:
@@ -223,13 +238,14 @@ class TemporalWorker:
         handover: Handover[A] = self._context.copy().run(partial(Handover, loop, work))
         try:
             while not (await asyncio.wait([handover.result], timeout=HEARTBEAT_INTERVAL))[0]:
-                if loop.blocked_for() > BLOCKED_TOO_LONG and handover.take_back():
+                if handover.take_back_if_overdue():
                     raise not_now("the event loop of this worker is blocked")
                 if not activity.info().is_local:
                     activity.heartbeat()
         except asyncio.CancelledError:
             handover.cancel()
             raise
+        self._was_busy = True
         if handover.result.cancelled():
             raise not_now("this worker is leaving")
         return handover.result.result()
