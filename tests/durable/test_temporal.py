@@ -6,14 +6,31 @@ import asyncio
 import socket
 import subprocess
 import sys
+import time
+from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
+from operator import attrgetter
 from pathlib import Path
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Book, Engine, Read, as_main, process, simulated, slow, ticking, until
+from lives import (
+    DAY,
+    Book,
+    BusyError,
+    Engine,
+    Read,
+    as_main,
+    process,
+    simulated,
+    slow,
+    ticking,
+    until,
+)
 from temporal_node import new_temporal
-from temporal_servers import connected
+from temporal_servers import connected, replay
 from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus
 from temporalio.service import RetryConfig
@@ -22,24 +39,31 @@ from typing_extensions import override
 
 from durable_shop import ACTORS, place
 from effactor import (
+    Actor,
     ActorSystem,
     Do,
+    Effect,
     fail,
     free_ask,
     free_call,
     free_signal,
     free_sleep,
     gather,
+    perform,
     program,
+    pure,
     virtual,
+    zip_,
 )
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
-from effactor_interpreters.durable import temporal, workflow
+from effactor_interpreters.durable.temporal import worker, workflow
 from orders import Order
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from temporal_node import TemporalNode
 
 
@@ -87,7 +111,7 @@ async def test_temporals_own_tools_show_and_steer_a_run(engine: Engine, end: str
     found, events = await handle.describe(), await events_of(engine)
     assert (found.workflow_type, found.status) == ("order", WorkflowExecutionStatus[end])
     [step] = [it for it in events if it.HasField("activity_task_scheduled_event_attributes")]
-    assert step.activity_task_scheduled_event_attributes.activity_id.startswith("call slow ")
+    assert step.activity_task_scheduled_event_attributes.activity_id == "0"
     assert step.user_metadata.summary.data == b"\"call slow('tea', 0)\""
     assert any(each.HasField("timer_fired_event_attributes") for each in events)
 
@@ -132,7 +156,7 @@ async def test_a_long_history_is_warned_of_once_and_again_empties_it(
         assert await durable.run(lengthy(1), id=engine.id) == "done"
         assert await durable.run(lengthy(1), id=engine.id) == "done"
     assert caplog.text.count("has used half of its history; return Again") == 1
-    assert len(await events_of(engine)) == 5
+    assert len(await events_of(engine)) == 6
 
 
 async def test_heartbeats_keep_a_long_step_on_its_worker(
@@ -210,64 +234,168 @@ async def test_a_client_starts_a_run_and_learns_why_it_was_terminated(engine: En
         await engine.finish(order, "tea")
 
 
-async def test_a_run_is_not_stuck_because_an_older_worker_lacks_its_program(engine: Engine) -> None:
-    client = await connected(engine.where)
-    async with ActorSystem() as system, engine.process(wide):
-        new: Any = Durable(system, engine.where, [order])
-        await new.start(order("tea"), id=engine.id)
-        await until(lambda: new.runs("stuck"))
-        found = await client.get_workflow_handle(engine.id).describe()
-        assert await new._temporal._trouble(found, 1) == ""  # what `run` asks while it waits
+async def test_a_run_continues_while_a_worker_that_lacks_its_program_shares_the_queue(
+    engine: Engine,
+) -> None:
+    async with engine.process(wide) as old, engine.outsider(order) as client:
+        await client.start(order("tea"), id=engine.id)
+        await until(lambda: old.runs("stuck"))
+        async with engine.process(order) as new:
+            await new.signal(engine.id, "ok", 7)
+            assert await ticking(new.result(engine.id)) == 7
+    await replay(engine.where, [engine.id])
 
 
-async def test_a_signal_that_cannot_be_decoded_is_reported(engine: Engine) -> None:
-    async with engine.process(order) as durable:
-        await durable.start(order("tea"), id=engine.id)
-        await engine.waits(durable, "signal 'ok'")
-        await (await connected(engine.where)).get_workflow_handle(engine.id).signal("ok", b"?")
-        with pytest.raises(RunStuck, match="cannot be decoded"):
-            await ticking(durable.run(order("tea"), id=engine.id))
+@dataclass(frozen=True)
+class Price(Effect[str]):
+    item: str
 
 
-ATTEMPTS: list[int] = []
+async def test_a_worker_without_a_handler_leaves_its_step_to_one_that_has_it(
+    engine: Engine,
+) -> None:
+    main = as_main(perform(Price("tea")))
+    handlers = {Price: attrgetter("item")}
+    queue = engine.where.rpartition("/")[2]
+    decides = await connected(engine.where, no_remote_activities=True)
+    performs = await connected(engine.where, workflows=[])
+    async with (
+        process(main, path=performs, queue=queue, **engine.options),
+        process(main, path=decides, queue=queue, handlers=handlers, **engine.options) as durable,
+    ):
+        await durable.start(main(), id=engine.id)
+
+        async def is_refused() -> bool:
+            return any(b"handlers=" in it.SerializeToString() for it in await events_of(engine))
+
+        await until(is_refused)
+    async with engine.process(main, handlers=handlers) as durable:
+        assert await ticking(durable.result(engine.id)) == "tea"
 
 
-def note_attempt() -> None:
-    ATTEMPTS.append(activity.info().attempt)
+CALLS: list[str] = []
+
+
+def block(name: str, seconds: float) -> None:
+    CALLS.append(name)
+    time.sleep(seconds)
+
+
+async def innocent() -> None:
+    CALLS.append("innocent")
+    await asyncio.sleep(0.2)
+
+
+class Blocker(Actor[float]):
+    def on_receive(self, message: float) -> None:
+        block("handler", message)
+
+
+async def test_steps_that_block_their_worker_and_those_beside_them_are_performed_once(
+    engine: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=2))
+    CALLS.clear()
+    steps = zip_(free_call(innocent), free_call(block, "def", 2), free_ask(Blocker, 2.0))
+    await engine.finish(as_main(steps))
+    assert sorted(CALLS) == ["def", "handler", "innocent"]
+
+
+async def test_a_body_may_take_longer_than_temporal_allows_a_workflow(engine: Engine) -> None:
+    CALLS.clear()
+    await engine.finish(as_main(pure(2.2).map(partial(block, "body"))))
+    assert CALLS == ["body"]
+
+
+class Intercepting(Interceptor):
+    """Calls a coroutine function around each step, with a function that performs it."""
+
+    def __init__(self, around: Callable[[Callable[[], Awaitable[Any]]], Awaitable[Any]]) -> None:
+        self._around = around
+
+    @override
+    def intercept_activity(self, next: Any) -> ActivityInboundInterceptor:
+        around = self._around
+
+        class Around(ActivityInboundInterceptor):
+            @override
+            async def execute_activity(self, input: Any) -> Any:
+                execute = partial(self.next.execute_activity, input)
+                is_step = activity.info().activity_type == "step"
+                return await (around(execute) if is_step else execute())
+
+        return Around(next)
+
+
+async def intercepted(engine: Engine, around: Any) -> None:
+    engine.options["queue"] = engine.where.rpartition("/")[2]
+    engine.where = await connected(engine.where, interceptors=[Intercepting(around)])
+
+
+async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
+    engine: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=0.3))
+    CALLS.clear()
+
+    async def vanish(execute: Callable[[], Awaitable[Any]]) -> Any:
+        if "mended" not in CALLS:
+            CALLS.append("lost")
+            activity.raise_complete_async()
+        return await execute()
+
+    await intercepted(engine, vanish)
+    async with engine.process(main := as_main(free_call(length, "abc"))) as durable:
+        with pytest.raises(RunStuck, match="lost 5 times during the step `call length"):
+            await ticking(durable.run(main(), id=engine.id))
+        assert CALLS == ["lost"] * 5
+        CALLS.append("mended")
+        monkeypatch.undo()
+        await durable.signal(engine.id, "any")
+        assert await ticking(durable.result(engine.id)) == 3
 
 
 async def test_a_worker_that_was_paused_does_not_begin_a_step_that_is_stored(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(workflow, "_SILENCE", timedelta(seconds=1))
-    resumed, ended = asyncio.Event(), asyncio.Event()
+    monkeypatch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=1))
+    CALLS.clear()
+    marks: list[str] = []
 
-    class Paused(ActivityInboundInterceptor):
-        @override
-        async def execute_activity(self, input: Any) -> Any:
-            if activity.info().attempt > 1:
-                return await super().execute_activity(input)
-            try:
-                await resumed.wait()
-                return await super().execute_activity(input)
-            finally:
-                ended.set()
+    async def pause_the_first(execute: Callable[[], Awaitable[Any]]) -> Any:
+        if marks:
+            return await execute()
+        marks.append("paused")
+        try:
+            await until(lambda: "resumed" in marks)
+            return await execute()
+        finally:
+            marks.append("ended")
 
-    class Pausing(Interceptor):
-        @override
-        def intercept_activity(self, next: Any) -> Paused:
-            return Paused(next)
-
-    @program
-    def main() -> Do[None]:
-        yield from free_call(note_attempt)
-
-    client = await connected(engine.where, interceptors=[Pausing()])
-    async with process(main, path=client, queue=engine.id, **engine.options) as durable:
+    await intercepted(engine, pause_the_first)
+    async with engine.process(main := as_main(free_call(block, "step", 0))) as durable:
         await ticking(durable.run(main(), id=engine.id))
-        resumed.set()
-        await ended.wait()
-    assert 1 not in ATTEMPTS
+        marks.append("resumed")
+        await until(lambda: "ended" in marks)
+    assert CALLS == ["step"]
+
+
+def long_text_or_failure(number: int) -> str:
+    CALLS.append(str(number))
+    if CALLS == ["0", "1", "2", "3"]:
+        raise BusyError
+    return Random(number).randbytes(490_000).hex()  # noqa: S311
+
+
+async def test_a_restart_copies_a_journal_that_is_larger_than_a_payload(engine: Engine) -> None:
+    CALLS.clear()
+    steps = [free_call(long_text_or_failure, number).map(len) for number in range(4)]
+    async with engine.process(main := as_main(gather(steps, concurrency=1))) as durable:
+        with pytest.raises(BusyError):
+            await durable.run(main(), id=engine.id)
+        await durable.restart(engine.id)
+        assert await ticking(durable.result(engine.id)) == [980_000] * 4
+    assert CALLS == ["0", "1", "2", "3", "3"]
 
 
 async def test_an_id_of_another_queue_is_refused(engine: Engine) -> None:
@@ -340,7 +468,7 @@ async def test_a_server_that_is_lost_ends_the_wait_and_the_worker(
             running = asyncio.ensure_future(durable.run(order("tea"), id="r"))
             await until(durable.runs)
             server.stop()
-            monkeypatch.setattr(temporal, "PATIENCE", 1.0)  # for the end of the worker
+            monkeypatch.setattr(worker, "SHUTDOWN_TIMEOUT", 1.0)
             await running
 
     with new_temporal() as server, pytest.raises(StoreFailed, match="temporal://127.0.0.1"):  # noqa: RUF043

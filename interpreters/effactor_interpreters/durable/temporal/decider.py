@@ -98,7 +98,9 @@ class Decider:
         self._run = run
         self._worker = worker
         self._is_silent = is_silent
-        self._decisions = 0  # that the ledger has, if the machine is up to date
+        # The count and the time of its last decision. Another worker's may be stored instead.
+        self._decisions = 0
+        self._decided_at = 0.0
         self._steps: dict[str, Step] = {}  # that are open, by position
         self._sources: dict[int, str] = {}  # the id of the news of each new event, by its number
 
@@ -121,6 +123,7 @@ class Decider:
             self.close()
             raise
         self._decisions = ledger.decisions + 1
+        self._decided_at = now
         return decision
 
     # ------------------------------------------------------------ news
@@ -129,7 +132,7 @@ class Decider:
         """Bring the machine up to date with the journal and the news, or raise `RunStuck`."""
         machine = self.machine
         self._sources = {}
-        if machine is None or self._decisions != ledger.decisions or START in ledger.inbox:
+        if machine is None or not self._is_up_to_date(ledger):
             machine = await self._replayed(ledger, now)
         for news_id, news in ledger.inbox.items():
             number = machine.next_number
@@ -146,6 +149,11 @@ class Decider:
             if step.position in ledger.inbox:
                 self._check_repetition(step, ledger)
         return machine
+
+    def _is_up_to_date(self, ledger: Ledger) -> bool:
+        if ledger.last is None or START in ledger.inbox:
+            return False
+        return ledger.decisions == self._decisions and ledger.last.at == self._decided_at
 
     async def _replayed(self, ledger: Ledger, now: float) -> Machine:
         self.close()
@@ -176,6 +184,8 @@ class Decider:
         news = _news_of_open_step(ledger, step.position)
         if news is None:
             return
+        if reason := self._worker.environment.performer.why_not_performable(step.operation):
+            raise RunStuck(self._run, reason)
         if news.fate == "unstorable" and self._worker.opened_at <= news.at:
             raise RunStuck(self._run, news.body)
         if news.fate == "refused" and step.key in self._worker.refused and not _is_retried(ledger):
@@ -274,7 +284,8 @@ class Decider:
 
     def _order(self, step: Step, ledger: Ledger) -> StepOrder:
         operation = self._worker.travel.dumps(step.operation)
-        order = StepOrder(step.position, step.key, step.text, operation, step.trace)
+        lack = self._worker.environment.performer.why_not_performable(step.operation)
+        order = StepOrder(step.position, step.key, step.text, operation, step.trace, lack is None)
         news = _news_of_open_step(ledger, step.position)
         if news is None:
             return order

@@ -119,6 +119,8 @@ class StepOrder(NamedTuple):
         text: For readers.
         operation: As `Travel` writes it.
         trace: The headers of its trace.
+        is_performable: Whether the deciding worker has its actor or handler. A worker without them
+            then refuses it, and does not make that its defect.
         losses: How often it was lost with its worker.
         unstorable_at: When its outcome could not be stored; only a younger worker performs it.
     """
@@ -128,6 +130,7 @@ class StepOrder(NamedTuple):
     text: str
     operation: str
     trace: dict[str, str]
+    is_performable: bool
     losses: int = 0
     unstorable_at: float = 0.0
 

@@ -148,12 +148,8 @@ class StepActivity:
     async def _perform_in_system(self, key: str, operation: RawValue) -> _Performed:
         if self.is_leaving:
             return _Performed("interrupted")
-        label = label_of(operation)
         try:
-            decoded = self._worker.travel.loads(text_in(operation))
-            position = key.rpartition("/")[2]
-            step = Step(position, key, decoded, label.get("text", ""), label.get("trace", {}))
-            outcome = await self._worker.environment.performer.perform(step)
+            outcome = await self._worker.environment.performer.perform(self._step(key, operation))
         except OutcomeUnstorable as stuck:
             return _Performed("unstorable", str(stuck))
         except (Undecodable, StepStuck) as stuck:
@@ -169,6 +165,17 @@ class StepActivity:
         if outcome.error is not None:
             self._worker.remember_error(key, outcome.error)
         return _Performed("outcome", outcome.body)
+
+    def _step(self, key: str, operation: RawValue) -> Step:
+        environment = self._worker.environment
+        label = label_of(operation)
+        decoded = self._worker.travel.loads(text_in(operation))
+        lack = environment.performer.why_not_performable(decoded)
+        if lack is not None and label.get("is_performable"):
+            raise StepStuck(lack)
+        with environment.programs.values.naming_shared():
+            text = decoded.describe()
+        return Step(key.rpartition("/")[2], key, decoded, text, label.get("trace", {}))
 
 
 def _phase_of(handover: Handover[Any]) -> StepPhase:

@@ -199,8 +199,8 @@ class RunWorkflow:
     def _start_step(self, order: StepOrder) -> None:
         operation = payload_of(
             order.operation,
-            text=order.text,
             trace=order.trace,
+            is_performable=order.is_performable,
             losses=order.losses,
             unstorable_at=order.unstorable_at,
         )

@@ -1,0 +1,250 @@
+"""Each sentence that SECURITY.md has about Temporal."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import b64decode, b64encode
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import DAY, Engine, as_main, slow, ticking, until
+from temporal_servers import connected
+from temporalio import workflow
+from temporalio.api.common.v1 import Payload
+from temporalio.client import Client
+from temporalio.common import RawValue
+from temporalio.converter import DataConverter, PayloadCodec, WithSerializationContext
+from temporalio.exceptions import ActivityError
+from temporalio.worker import Worker
+from typing_extensions import override
+
+from effactor import ActorSystem, Do, Succeeded, free_call, free_signal, program
+from effactor.errors import RunStuck
+from effactor.programs import step_key
+from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
+from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.runtime.system.actor_system import system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from temporal_node import TemporalNode
+    from temporalio.converter import SerializationContext
+
+HIDDEN = "hunter2"
+PAID: list[str] = []
+
+
+@pytest.fixture
+def shop(temporal_server: TemporalNode, tmp_path: Path) -> Engine:
+    PAID.clear()
+    return Engine(temporal_server.new_url(), {"store": tmp_path / "shop.db"})
+
+
+def pay(cents: int) -> None:
+    PAID.append(f"{cents} with {step_key()}")
+
+
+@program
+def paying() -> Do[Any]:
+    cents = yield from free_signal("go")
+    yield from free_call(pay, cents)
+    return cents
+
+
+@workflow.defn(sandboxed=False)
+class Forger:
+    @workflow.run
+    async def run(self, queue: str, key: str, step: str) -> str:
+        try:
+            result = await workflow.execute_activity(
+                "step",
+                args=[key, payload_of(step)],
+                result_type=RawValue,
+                task_queue=queue,
+                start_to_close_timeout=timedelta(days=1),
+            )
+        except ActivityError:
+            return "failed"
+        return str(label_of(result)["fate"])
+
+
+async def forge(shop: Engine, key: str, name: str) -> str:
+    """Schedule the step `pay(5)` from a foreign workflow, with *name* in the place of "pay"."""
+    values = system_of(ActorSystem()).values
+    step = Travel(Programs("test", [paying], values)).dumps(free_call(pay, 5))
+    arguments = shop.where.rpartition("/")[2], key, step.replace(":pay", f":{name}")
+    client = await connected(shop.where)
+    async with shop.process(paying), Worker(client, task_queue=shop.id, workflows=[Forger]):
+        forging = client.execute_workflow("Forger", args=arguments, id=shop.id, task_queue=shop.id)
+        return str(await ticking(forging))
+
+
+async def test_a_forged_step_can_call_what_the_programs_use(shop: Engine) -> None:
+    assert await forge(shop, f"{shop.id}/key", "pay") == "outcome"
+    assert [f"5 with {shop.id}/key"] == PAID
+
+
+@pytest.mark.parametrize("name", ["forge", "pay.__globals__"])
+async def test_a_forged_step_cannot_name_anything_else(shop: Engine, name: str) -> None:
+    assert await forge(shop, f"{shop.id}/key", name) == "refused"
+
+
+async def test_a_forged_step_cannot_have_the_key_of_another_workflow(shop: Engine) -> None:
+    assert await forge(shop, "order-7/seed/0", "pay") == "failed"
+    assert PAID == []
+
+
+async def test_an_outcome_can_be_forged(shop: Engine) -> None:
+    client = await connected(shop.where)
+    async with shop.process(main := as_main(free_call(slow, "true", DAY))) as durable:
+        await durable.start(main(), id=shop.id)
+        await shop.waits(durable, "call slow")
+        step = client.get_async_activity_handle(workflow_id=shop.id, run_id=None, activity_id="0")
+        forged = system_of(ActorSystem()).values.dumps_exit(Succeeded("forged"))
+        await step.complete(json.loads(forged))
+        assert await ticking(durable.result(shop.id)) == "forged"
+
+
+async def test_foreign_signals_that_cannot_be_decoded_are_set_aside(
+    shop: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    handle = (await connected(shop.where)).get_workflow_handle(shop.id)
+    broken = Payload(metadata={"encoding": b"json/plain", "effactor": b"[["}, data=b"\xff{")
+    await shop.suspend(paying)
+    for value in b"7", RawValue(broken), RawValue(Payload()), {"$shared": "eval"}:
+        await handle.signal("go", value)
+    await handle.signal("go", 5)
+    async with shop.outsider(paying) as other:
+        await until(other.runs)
+        assert await other.check() == {}
+    assert await shop.finish(paying) == 5
+    assert caplog.text.count("has set aside the signal 'go'") == 4
+
+
+async def test_our_own_signal_is_not_set_aside_by_code_that_cannot_decode_it(shop: Engine) -> None:
+    await shop.suspend(paying)
+    async with shop.process(paying, shared={"bank": (bank := object())}) as durable:
+        pass
+    await durable.signal(shop.id, "go", bank)
+    with pytest.raises(RunStuck, match="bank"):
+        await shop.finish(paying)
+
+
+@pytest.mark.parametrize(("name", "arguments"), [("eval", ["1"]), ("paying", [b"?", 7])])
+async def test_a_foreign_workflow_is_stuck(shop: Engine, name: str, arguments: list[Any]) -> None:
+    client = await connected(shop.where)
+    queue = shop.where.rpartition("/")[2]
+    async with shop.process(paying) as durable:
+        await client.start_workflow(name, args=arguments, id=shop.id, task_queue=queue)
+        with pytest.raises(RunStuck):
+            await ticking(durable.result(shop.id))
+        assert await durable.cancel(shop.id, force=True)
+
+
+class Scrambling(PayloadCodec, WithSerializationContext):
+    """Stands for encryption. Like a codec with many keys, it needs the context of each payload."""
+
+    def __init__(self, context: object = None) -> None:
+        self._context = repr(context).encode()
+
+    @override
+    def with_context(self, context: SerializationContext) -> Scrambling:
+        return Scrambling(context)
+
+    @override
+    async def encode(self, payloads: Sequence[Payload]) -> list[Payload]:
+        metadata = {"encoding": b"scrambled", "context": self._context}
+        texts = (b64encode(each.SerializeToString()) for each in payloads)
+        return [Payload(metadata=metadata, data=text) for text in texts]
+
+    @override
+    async def decode(self, payloads: Sequence[Payload]) -> list[Payload]:
+        assert all(each.metadata["context"] == self._context for each in payloads)
+        return [Payload.FromString(b64decode(each.data)) for each in payloads]
+
+
+def decline(text: str) -> None:
+    raise ValueError(text)
+
+
+def revealing(last: Any) -> Any:
+    @program
+    def secretive(text: str) -> Do[None, Any]:
+        yield from free_call(slow, text, DAY).timeout(0.01).attempt()
+        yield from free_call(slow, (yield from free_signal("go")), 0)
+        yield from free_call(last, text)
+
+    return secretive
+
+
+async def all_that_temporal_has(client: Client, run: str) -> bytes:
+    handle = client.get_workflow_handle(run)
+    records: list[Any] = [(await handle.describe()).raw_description]
+    records += (await handle.fetch_history()).events
+    records += [each.raw_info async for each in client.list_workflows(f"WorkflowId = '{run}'")]
+    return b"".join(each.SerializeToString() for each in records)
+
+
+async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: Engine) -> None:
+    converter = DataConverter(payload_codec=Scrambling())
+    shop.options["queue"] = shop.where.rpartition("/")[2]
+    shop.where = client = await Client.connect(shop.where.split("/")[2], data_converter=converter)
+    async with shop.process(old := revealing(decline)) as durable:
+        await durable.start(old(HIDDEN), id=shop.id)
+        await shop.waits(durable, "signal 'go'")
+        await durable.signal(shop.id, "go", HIDDEN)
+        with pytest.raises(ValueError, match=HIDDEN):
+            await durable.result(shop.id)
+        assert HIDDEN in (await durable.status(shop.id)).reason
+    stored = await all_that_temporal_has(client, shop.id)
+
+    @program
+    def secretive(text: str) -> Do[None]:
+        yield from free_call(decline, text)
+
+    async with shop.process(secretive) as durable:
+        await durable.restart(shop.id)
+        with pytest.raises(RunStuck, match=HIDDEN):
+            await ticking(durable.result(shop.id))
+        stored += await all_that_temporal_has(client, shop.id)
+        await durable.cancel(shop.id, force=True)
+    stored += await all_that_temporal_has(client, shop.id)
+    assert b"secretive" in stored
+    assert HIDDEN.encode() not in stored
+    assert b"decline" not in stored
+
+
+@dataclass
+class Gateway:
+    api_key: str
+
+    async def charge(self, card: Card) -> None:
+        await asyncio.sleep(0)
+        raise ValueError(card)
+
+
+@dataclass(frozen=True)
+class Card:
+    holder: str
+    number: str = field(repr=False)
+
+
+@program
+def charging(gateway: Gateway, card: Card) -> Do[None]:
+    yield from free_call(gateway.charge, card)
+
+
+async def test_no_text_shows_a_shared_object_or_a_hidden_field(shop: Engine) -> None:
+    async with shop.process(charging, shared={"gateway": (gateway := Gateway(HIDDEN))}) as durable:
+        with pytest.raises(ValueError, match="ada"):
+            await durable.run(charging(gateway, Card("ada", "4242-4242")), id=shop.id)
+    stored = await all_that_temporal_has(await connected(shop.where), shop.id)
+    assert HIDDEN.encode() not in stored
+    assert b"holder='ada'" in stored
+    assert b"'4242-4242'" not in stored  # as in a text; the stored value has it as JSON
