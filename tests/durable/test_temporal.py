@@ -182,18 +182,21 @@ async def test_heartbeats_keep_a_long_step_on_its_worker(
 
 @program
 def local() -> Do[int]:
-    return (yield from free_call(lambda: 1))
+    def closure() -> int:
+        return 1
+
+    return (yield from free_call(closure))
 
 
 async def test_a_function_that_cannot_travel_is_named_at_once(engine: Engine) -> None:
-    with pytest.raises(Unencodable, match=r"<lambda>.*at the top of a module of the programs"):
+    with pytest.raises(Unencodable, match=r"closure.*at the top of a module of the programs"):
         await engine.finish(local)
 
 
 def test_the_crash_sweep_names_a_function_that_cannot_travel() -> None:
     verdict = crash_sweep(local())
     assert verdict.ok
-    assert "not on Temporal: 'call local.<lambda>()'" in str(verdict)
+    assert "not on Temporal: 'call local.closure()'" in str(verdict)
     assert "in shared=" in str(crash_sweep(local(), temporal=True).failure)
     assert crash_sweep(wide(1, 1), temporal=True).ok
 

@@ -39,6 +39,7 @@ _LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
 _EVENTS_AT_ONCE: Final = 200  # between two turns of the event loop
 _LATEST_EVENTS: Final = 30
 _UNLUCKY: Final = 3  # attempts of a workflow task that may fail because its worker is only slow
+_REFUSALS: Final = 6  # fewer say little while old and new workers share the queue
 
 StepPhase = Literal["queued", "first turn", "waiting"]
 
@@ -271,8 +272,7 @@ class WorkflowReader:
         pending = self.description.raw_description
         for each in pending.pending_activities:
             failure = each.last_failure.application_failure_info
-            # One refusal says little while old and new workers share the queue.
-            if failure.type == STUCK and each.attempt > _UNLUCKY:
+            if failure.type == STUCK and each.attempt > _REFUSALS:
                 activity = _Scheduled(each.activity_type.name, each.activity_id)
                 [reason] = await self._decoded(failure.details.payloads, activity, are_raw=False)
                 return str(reason)

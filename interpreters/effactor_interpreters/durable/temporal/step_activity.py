@@ -31,6 +31,7 @@ from effactor_interpreters.durable.performer import LOG, OutcomeUnstorable, Step
 from effactor_interpreters.durable.steps import Step
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.system_loop import Handover
+from effactor_interpreters.fibers.fiber import described
 
 if TYPE_CHECKING:
     from temporalio.common import RawValue
@@ -174,7 +175,7 @@ class StepActivity:
         if lack is not None and label.get("is_performable"):
             raise StepStuck(lack)
         with environment.programs.values.naming_shared():
-            text = decoded.describe()
+            text = described(decoded)
         return Step(key.rpartition("/")[2], key, decoded, text, label.get("trace", {}))
 
 

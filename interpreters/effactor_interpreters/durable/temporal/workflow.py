@@ -44,7 +44,9 @@ _SUMMARY_WIDTH: Final = 150
 _HALF_EVENTS: Final = 25_600
 _HALF_BYTES: Final = 25 << 20
 # The longest pause is the time that a stuck run needs to notice a worker whose code fits.
-_UNTIL_IT_WORKS: Final = RetryPolicy(timedelta(seconds=0.1), maximum_interval=timedelta(seconds=5))
+_UNTIL_IT_WORKS: Final = RetryPolicy(
+    timedelta(seconds=0.1), backoff_coefficient=1.3, maximum_interval=timedelta(seconds=5)
+)
 # The decider counts the losses of a step, and checks the code before it repeats one.
 _UNLESS_LOST: Final = RetryPolicy(
     maximum_interval=timedelta(seconds=10), non_retryable_error_types=["TemporalTimeout:Heartbeat"]
@@ -158,6 +160,9 @@ class RunWorkflow:
             decision = Decision.of_result(local.result())
         while decision is None:
             decision = Decision.of_result(await self._from_any_worker(DECIDE, packed(None)))
+        # Another worker has read the history, and this task may not have handed over all of it yet.
+        taken = set(decision.taken)
+        await self._wait(lambda: taken <= self._ledger.inbox.keys())
         return decision
 
     async def _from_any_worker(self, name: str, request: RawValue) -> RawValue:
