@@ -189,7 +189,7 @@ def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> Non
     assert "was down for 6 s" in failure.deviations[0]
     assert "ran twice, the second time with a new step_key()" in failure.deviations[1]
     assert not charged_once(impatient, token=failure.token)
-    assert charged_once(impatient, max_downtime=3)  # with 4, the call ends as its timeout does
+    assert charged_once(impatient, max_downtime=2)  # with 3, a repeated call ends too late
 
 
 def test_a_downtime_fires_the_last_timeout_too() -> None:

@@ -86,11 +86,12 @@ class Audit:
         self._forbidden_call = ""
         self._set_sites: dict[str, None] = {}
 
-    def inspect(self, history: RunHistory, environment: Environment) -> Impurity | None:
+    def inspect(self, history: RunHistory) -> Impurity | None:
         """Replay the journals of a trial, unless they are like earlier ones."""
-        for journal, timeouts in zip(history.journals, history.timeouts, strict=True):
+        for journal, timeouts, environment in history.generations:
             # Most crashes change only the times of the events.
-            content = _HASH(tuple(event._replace(at=0) for event in journal))
+            events = [event._replace(at=0) for event in journal]
+            content = _HASH((*events, *environment.programs.functions()))
             if content not in self._seen:
                 self._seen.add(content)
                 self.reach.add_timeouts(journal, list(timeouts.values()))
@@ -153,7 +154,7 @@ class Audit:
 
     def _forbid(self, frame: FrameType, offense: _Offense) -> None:
         """Note a call, if it is the user's code that makes it: a logger may read the clock."""
-        while frame.f_code.co_filename.startswith(_WRAPPERS) and frame.f_back is not None:
+        while _is_wrapper(frame) and frame.f_back is not None:
             frame = frame.f_back
         if is_users(frame.f_code.co_filename) and not self._forbidden_call:
             self._forbidden_call = (
@@ -180,6 +181,12 @@ def _offense_of(function: Any) -> _Offense | None:
     if owner is _SHARED_GENERATOR or (name == "urandom" and function.__module__ == os.name):
         return _Offense("draws a random value", "free_random or free_uuid")
     return None
+
+
+def _is_wrapper(frame: FrameType) -> bool:
+    code = frame.f_code
+    calls_default_factory = code.co_filename == "<string>" and code.co_name == "__init__"
+    return calls_default_factory or code.co_filename.startswith(_WRAPPERS)
 
 
 def _body_frames(innermost: FrameType | None) -> Iterator[FrameType]:

@@ -22,12 +22,14 @@ from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.history import RunHistory
 from effactor_interpreters.testing.crash_sweep.hooks import profiled
 from effactor_interpreters.testing.crash_sweep.processes import Process, ProcessDied
+from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import RUN
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, Moment, Point
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.interpreter import Durable, DurableParts
+    from effactor_interpreters.durable.engine import Engine
+    from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.machine import Machine
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.testing.crash_sweep.processes import Change, Transaction
@@ -60,7 +62,7 @@ class _Running(NamedTuple):
 
     process: Process
     durable: Durable
-    parts: DurableParts
+    engine: Engine
 
 
 @final
@@ -69,13 +71,13 @@ class Execution:
 
     Attributes:
         trial: What is to happen.
+        sender: Sends its signals.
         history: What the run has done.
         points: Those that a trial without a crash has passed, from its cancellation or the arrival
             of its late signal on.
         has_skipped_awaits: Whether an await was passed more than `MAX_ROUNDS` times.
         crashed_at: The text of the point of the crash; empty if there was none.
         cancelled_at: The same for the cancellation.
-        signalled_at: The same for the arrival of the late signal.
         resumption: None if no second process has resumed the run.
         outcome: The exit of the run; None if it has not ended.
         waits: What the run last waited for, if it has not ended.
@@ -86,12 +88,12 @@ class Execution:
     def __init__(self, subject: Subject, trial: Trial, dead: ExitStack) -> None:
         """*dead* is given what closes a dead process."""
         self.trial: Final = trial
+        self.sender: Final = Sender(subject.signals, trial.late, self._signal)
         self.history: Final = RunHistory()
         self.points: list[Point] = []
         self.has_skipped_awaits = False
         self.crashed_at = ""
         self.cancelled_at = ""
-        self.signalled_at = ""
         self.resumption: Resumption | None = None
         self.outcome: Exit[Any, Any] | None = None
         self.waits: list[str] = []
@@ -103,9 +105,6 @@ class Execution:
         self._context = copy_context()
         self._running: _Running | None = None
         self._is_stored = False  # whether the run exists
-        self._early: list[GivenSignal] = []
-        self._withheld: list[GivenSignal] = []
-        self._divide_signals()
 
         self._moment = Moment(0, AFTER)
         self._place = ""  # of the last transaction
@@ -117,25 +116,15 @@ class Execution:
         self._is_watching = False
         self._rounds = Counter[str]()
 
-    def _divide_signals(self) -> None:
-        signals = self._subject.signals
-        late = self.trial.late
-        for number, signal in enumerate(signals):
-            if late and number >= late.number and signal.name == signals[late.number].name:
-                self._withheld.append(signal)
-            else:
-                self._early.append(signal)
-
     @property
     def has_started(self) -> bool:
         """Whether `Durable` has accepted the arguments of the sweep."""
         return self._running is not None
 
     @property
-    def parts(self) -> DurableParts:
-        """Those of the latest process."""
+    def _latest(self) -> _Running:
         assert self._running is not None
-        return self._running.parts
+        return self._running
 
     # ------------------------------------------------------------ processes
 
@@ -156,10 +145,10 @@ class Execution:
         if not self.crashed_at:
             await subject.reset(system)
         durable = subject.durable(system, release)
-        parts = observe(durable, self.history)
-        parts.environment.programs.call_of(SWEEP, release.program, "")
-        self._running = _Running(process, durable, parts)
-        self.history.begin_process(process, process.disk.changes())
+        engine, environment = observe(durable, self.history)
+        environment.programs.call_of(SWEEP, release.program, "")
+        self._running = _Running(process, durable, engine)
+        self.history.begin_process(process, environment, process.disk.changes())
         if self.crashed_at:
             self._pass_downtime(process)
         await subject.start(system)
@@ -168,29 +157,30 @@ class Execution:
             try:
                 if not self._is_stored:
                     await durable.start(release.program, id=RUN)
-                body = await parts.engine.result(RUN)
+                body = await engine.result(RUN)
             finally:
                 process.observer = None
             self._watching.close()
             self.waits = []
-            self.outcome = parts.environment.programs.values.loads_exit(body)
+            self.outcome = environment.programs.values.loads_exit(body)
             if subject.check is None and isinstance(self.outcome, Died):
                 raise self.outcome.defect
             await subject.verify(self.outcome, system)
 
     def _pass_downtime(self, process: Process) -> None:
-        self._send(self._early)
+        if self._is_stored:
+            self.sender.send_early()
         if self._arrival == "down":
-            self._send_withheld("while the process was down, at the beginning")
+            self.sender.send_withheld("just after the crash")
         process.skip(self.trial.downtime + _RESTART_SECONDS)
         if self._arrival == "restart":
-            self._send_withheld("while the process was down, at the end")
+            self.sender.send_withheld("at the end of the downtime")
 
     def _crash(self, text: str) -> None:
         """Let the process die, and run the next one to its end."""
-        assert self._running is not None
-        process = self._running.process
+        process = self._latest.process
         self.crashed_at = text
+        self.waits = []
         self._watching.close()
         process.die()
         self._dead.callback(process.close)
@@ -200,13 +190,21 @@ class Execution:
         raise ProcessDied
 
     def _machine(self) -> Machine | None:
-        return next(iter(self.parts.engine.machines()), None)
+        return next(iter(self._latest.engine.machines()), None)
+
+    def _signal(self, signal: GivenSignal) -> bool:
+        try:
+            self._latest.process.disk.at_once(self._latest.durable.signal(RUN, *signal))
+        except LookupError:  # the run has ended
+            return False
+        return True
 
     # ------------------------------------------------------------ what the processes report
 
     def transact(self, transaction: Transaction[A]) -> A:
         """Pass the points before and after a transaction, and commit it in between."""
-        self._send(self._early)
+        if self._is_stored:
+            self.sender.send_early()
         machine = self._machine()
         if machine is not None:
             self.waits = [wait.describe() for wait in machine.waits()]
@@ -231,8 +229,7 @@ class Execution:
 
     def _commit(self, transaction: Transaction[A]) -> A:
         result = transaction.commit()
-        assert self._running is not None
-        self._is_stored = self._is_stored or bool(self._running.process.disk.changes())
+        self._is_stored = self._is_stored or bool(self._latest.process.disk.changes())
         return result
 
     def after_step(self, *, is_idle: bool) -> bool:
@@ -240,11 +237,12 @@ class Execution:
         suspension = self._watcher.take_suspension()
         if suspension and not self.crashed_at:
             self._pass_await(suspension, is_suspended=True)
-        if self._withheld and self._is_stored and (is_idle or self._needs_signal()):
-            self._send_withheld("only when the run had nothing else to wait for")
-            return True
-        if self._withheld and self._has_waited_too_long():
-            self._send_withheld(f"after {self.history.fired_timers} timers had fired")
+        if self.sender.withheld and self._is_stored:
+            if is_idle or self._needs_signal():
+                self.sender.send_withheld("only when the run had nothing else to wait for")
+                return True
+            if self._has_waited_too_long():
+                self.sender.send_withheld(f"after {self.history.fired_timers} timers had fired")
         return not is_idle
 
     def _needs_signal(self) -> bool:
@@ -255,17 +253,16 @@ class Execution:
         return {class_of(each) for each in machine.open_operations()} == {Signal}
 
     def _has_waited_too_long(self) -> bool:
-        assert self._running is not None
-        is_half_used = self._running.process.steps > self._subject.max_steps // 2
+        is_half_used = self._latest.process.steps > self._subject.max_steps // 2
         return is_half_used or self.history.fired_timers >= MAX_TIMERS_WITHOUT_SIGNAL
 
     def _resumption_of(self, machine: Machine) -> Resumption:
-        now = self.parts.environment.system.world.now().timestamp()
+        now = self._latest.process.now().timestamp()
         return Resumption([timer.due - now for timer in machine.timers], self._lacks_signal())
 
     def _lacks_signal(self) -> bool:
         machine = self._machine()
-        if machine is None or not self._withheld:
+        if machine is None or not self.sender.withheld:
             return False
         return Signal in map(class_of, machine.open_operations())
 
@@ -305,38 +302,20 @@ class Execution:
 
     def _pass(self, text: str, kind: str, *, can_cancel: bool) -> None:
         """Let all happen that the trial has planned for the current moment."""
-        assert self._running is not None
         moment = self._moment
-        if moment == self._arrival:
-            self._send_withheld(text)
+        if moment == self._arrival and self._is_stored:
+            self.sender.send_withheld(text)
         if moment == self.trial.cancel and self._is_stored:
             self.cancelled_at = text
-            self._running.process.note("io", "/run", "/run", "the run is cancelled")
-            self._running.process.disk.at_once(self._running.durable.cancel(RUN))
+            self._latest.process.note("io", "/run", "/run", "the run is cancelled")
+            self._latest.process.disk.at_once(self._latest.durable.cancel(RUN))
         if moment == self.trial.crash:
             self._crash(text)
         if self._is_listing:
             lack = ""
             if self._lacks_signal():
-                lack = f" without the signal {self._withheld[0].name}"
+                lack = f" without the signal {self.sender.withheld[0].name}"
             place = f"{self._place} {moment.offset} {text}{lack}"
-            self.points.append(Point(moment, kind + lack, place, can_cancel, bool(self._withheld)))
-
-    # ------------------------------------------------------------ signals
-
-    def _send_withheld(self, when: str) -> None:
-        if self._withheld and self._is_stored:
-            self.signalled_at = when
-            self._send(self._early)
-            self._send(self._withheld)
-
-    def _send(self, signals: list[GivenSignal]) -> None:
-        """Send the signals of a list, and empty it, if the run exists."""
-        assert self._running is not None
-        process, durable, _ = self._running
-        while signals and self._is_stored:
-            name, value = signals.pop(0)
-            try:
-                process.disk.at_once(durable.signal(RUN, name, value))
-            except LookupError:  # the run has ended
-                self.signalled_at = ""
+            self.points.append(
+                Point(moment, kind + lack, place, can_cancel, bool(self.sender.withheld))
+            )

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, final
 from effactor_interpreters.durable.events import Reaction
 
 if TYPE_CHECKING:
+    from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import Event
     from effactor_interpreters.durable.machine import Machine
     from effactor_interpreters.durable.steps import Step
@@ -35,47 +36,66 @@ class RepeatedStep(NamedTuple):
     has_same_key: bool
 
 
+class Generation(NamedTuple):
+    """A run from its start, or from an `Again`, to its end or the next `Again`.
+
+    Attributes:
+        journal: Its events. The file never has the last one before an `Again`.
+        timeouts: By the key of their timers.
+        environment: The code that has reacted to its last event.
+    """
+
+    journal: list[Event]
+    timeouts: dict[str, BegunTimeout]
+    environment: Environment
+
+
 @final
 class RunHistory:
     """The `RunObserver` of a trial.
 
     Attributes:
-        journals: One more for each `Again`. The file lacks the last event before an `Again`.
-        timeouts: For each journal, the timeouts by the key of their timers.
+        generations: The oldest first.
         steps: Those that were started.
         repeated: The steps of the first process that the second has started again, or anew.
         fired_timers: The number of sleeps, pauses and timeouts that have ended.
     """
 
     def __init__(self) -> None:
-        self.journals: list[list[Event]] = []
-        self.timeouts: list[dict[str, BegunTimeout]] = []
+        self.generations: list[Generation] = []
         self.steps: list[Step] = []
         self.repeated: list[RepeatedStep] = []
         self.fired_timers = 0
-        self._earlier_steps = 0  # how many belong to earlier journals
+        self._earlier_steps = 0  # how many belong to earlier generations
         self._unanswered: list[Step] = []  # at the crash
         self._world: SimulatedWorld | None = None
+        self._environment: Environment | None = None
 
-    def begin_process(self, world: SimulatedWorld, stored: list[Change]) -> None:
+    def begin_process(
+        self, world: SimulatedWorld, environment: Environment, stored: list[Change]
+    ) -> None:
         """Learn of the next process, and of the journal that it finds."""
         self._world = world
+        self._environment = environment
         answered = {change.key for change in stored if change.is_outcome}
         latest = self.steps[self._earlier_steps :]
         self._unanswered = [step for step in latest if step.position not in answered]
 
     def reacted(self, machine: Machine, event: Event) -> None:
         """Keep an event. It replaces those that a crash has lost."""
-        if event.number == 0 and not (self.journals and self.journals[-1][0].body == event.body):
-            self.journals.append([])
-            self.timeouts.append({})
+        assert self._environment is not None
+        is_known = self.generations and self.generations[-1].journal[0].body == event.body
+        if event.kind == "start" and not is_known:
+            self.generations.append(Generation([], {}, self._environment))
             self._earlier_steps = len(self.steps)
-        self.journals[-1][event.number :] = [event]
+        generation = self.generations[-1]._replace(environment=self._environment)
+        self.generations[-1] = generation
+        generation.journal[event.number :] = [event]
         self.fired_timers += event.kind in {"timer", "timeout"}
         for timer in machine.timers:
-            if timer.is_timeout and timer.key not in self.timeouts[-1]:
+            if timer.is_timeout and timer.key not in generation.timeouts:
                 rank = machine.timers.rank_of(timer).rank
-                self.timeouts[-1][timer.key] = BegunTimeout(timer.position, rank, timer.seconds)
+                generation.timeouts[timer.key] = BegunTimeout(timer.position, rank, timer.seconds)
 
     def performs(self, step: Step) -> None:
         """Keep a step, and put it into the trace."""
@@ -91,8 +111,8 @@ class RunHistory:
     def has_steps_after_cancel(self) -> bool:
         """Tell whether the program has begun anything after its cancellation, such as a refund."""
         is_cancelled = False
-        for journal in self.journals:
-            for event in journal:
+        for generation in self.generations:
+            for event in generation.journal:
                 is_cancelled = is_cancelled or event.kind == "cancel"
                 if is_cancelled and Reaction.loads(event.reaction).begun:
                     return True

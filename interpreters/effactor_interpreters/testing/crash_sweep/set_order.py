@@ -23,30 +23,33 @@ import sys
 import threading
 from contextlib import ExitStack, contextmanager
 from dataclasses import fields, is_dataclass
+from decimal import Decimal
 from functools import cache
-from numbers import Number
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
+
+from effactor._quoting import class_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
 
 _TP_ITER: Final = 62  # the number of this slot in the stable ABI
+_HASH: Final = hash  # the audit replaces the built-in name
+_SET_ITERATOR: Final[Any] = vars(set)["__iter__"]
+_FROZENSET_ITERATOR: Final[Any] = vars(frozenset)["__iter__"]
+_POP: Final[Any] = vars(set)["pop"]
 
 
 def has_fixed_hash(value: Any) -> bool:
     """Tell whether a value has the same hash in each process."""
-    if isinstance(value, Number | UUID):
+    if isinstance(value, int | float | Decimal | UUID):  # a check for `Number` iterates over sets
         return True
     if isinstance(value, tuple):
         parts: Any = value
         return all(map(has_fixed_hash, parts))
-    if (
-        is_dataclass(value)
-        and not isinstance(value, type)
-        and type(value).__eq__ is not object.__eq__
-    ):
-        return all(has_fixed_hash(getattr(value, it.name)) for it in fields(value) if it.compare)
+    cls = class_of(value)
+    if is_dataclass(cls) and cls.__hash__ is not object.__hash__:
+        return all(has_fixed_hash(getattr(value, it.name)) for it in fields(cls) if it.compare)
     return False
 
 
@@ -54,7 +57,6 @@ def has_fixed_hash(value: Any) -> bool:
 def sets_in_order(*, is_descending: bool, used: Callable[[], None]) -> Generator[None]:
     """Order sets by the hashes of their items, and call *used* whenever that has an effect."""
     thread = threading.get_ident()
-    real_pop = set[Any].pop
 
     def ordered(collection: Any) -> list[Any] | None:
         if threading.get_ident() != thread or len(collection) <= 1:
@@ -72,7 +74,7 @@ def sets_in_order(*, is_descending: bool, used: Callable[[], None]) -> Generator
     def pop(collection: set[Any]) -> Any:
         items = ordered(collection)
         if items is None:
-            return real_pop(collection)
+            return _POP(collection)
         collection.remove(items[0])
         return items[0]
 
@@ -83,11 +85,6 @@ def sets_in_order(*, is_descending: bool, used: Callable[[], None]) -> Generator
                 undo.enter_context(_method(cls, "__iter__", iterate))
                 undo.enter_context(_iterated_by_method(cls))
         yield
-
-
-_HASH: Final = hash  # the audit replaces the built-in name
-_SET_ITERATOR: Final[Any] = vars(set)["__iter__"]
-_FROZENSET_ITERATOR: Final[Any] = vars(frozenset)["__iter__"]
 
 
 def _real_iterator(collection: object) -> Iterator[Any]:

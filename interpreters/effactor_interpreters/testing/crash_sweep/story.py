@@ -20,8 +20,8 @@ def story_of(execution: Execution, subject: Subject) -> Iterator[str]:
     trial = execution.trial
     if trial.late is not None:
         name = quoted(subject.signals[trial.late.number].name)
-        if execution.signalled_at:
-            yield f"the signal {name} came late: {execution.signalled_at}"
+        if execution.sender.came_late:
+            yield f"the signal {name} came late: {execution.sender.came_late}"
         else:
             yield f"the signal {name} never came"
     if execution.cancelled_at:

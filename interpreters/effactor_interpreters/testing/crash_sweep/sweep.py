@@ -84,6 +84,8 @@ def crash_sweep(
     The sweep also fails if the body of a program reads a clock, draws a random value, calls
     `hash()`, or begins steps that depend on the order of a set.
 
+    The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
+
     It is a search, and no proof. A verdict that passes names what it has never reached. In a test,
     write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
 
@@ -156,8 +158,7 @@ def crash_sweep(
         sweep = _Sweep(subject, cleanup, needs_travel=temporal)
         if token is not None:
             return sweep.replay(token)
-        search = Search(seed, len(subject.signals) if late_signals else 0, max_downtime)
-        return sweep.search(search, seed, may_cancel=cancel)
+        return sweep.search(seed, max_downtime, may_delay=late_signals, may_cancel=cancel)
 
 
 def _signals_of(signals: Any) -> list[GivenSignal]:
@@ -217,15 +218,25 @@ class _Sweep:
             raise BadToken(token, f"the run ends before this {what}; sweep again without a token")
         return self._verdict(trial.seed)
 
-    def search(self, search: Search, seed: int, *, may_cancel: bool) -> Verdict:
+    def search(
+        self, seed: int, max_downtime: float, *, may_delay: bool, may_cancel: bool
+    ) -> Verdict:
         """Run trials until one fails, or none is left."""
+        late_signals = len(self._subject.signals)
+        if late_signals and not may_delay:
+            late_signals = 0
+            self._not_covered["late signals, because of late_signals=False"] = None
+        search = Search(seed, late_signals, max_downtime)
         self._run_all(search, search.without_cancellation())
-        if self._failure is None and self._impure is None and may_cancel:
-            if self._check_accepts_cancellation(seed):
-                self._run_all(search, search.with_cancellation())
-            else:
-                reason = "the check rejects a run that is cancelled before it has done anything"
-                self._not_covered[f"cancellation, because {reason}"] = None
+        if self._failure is not None or self._impure is not None:
+            return self._verdict(seed)
+        if not may_cancel:
+            self._not_covered["cancellation, because of cancel=False"] = None
+        elif self._check_accepts_cancellation(seed):
+            self._run_all(search, search.with_cancellation())
+        else:
+            reason = "the check rejects a run that is cancelled before it has done anything"
+            self._not_covered[f"cancellation, because {reason}"] = None
         return self._verdict(seed)
 
     def _run_all(self, search: Search, trials: Iterable[Trial]) -> None:
@@ -245,9 +256,9 @@ class _Sweep:
             async with durable:
                 await subject.verify(Interrupted(), system)
 
-        return (
-            subject.check is None or Process(seed).live(main, subject.max_steps, copy_context()).ok
-        )
+        if subject.check is None:
+            return True
+        return Process(seed).live(main, subject.max_steps, copy_context()).ok
 
     def _run(self, trial: Trial) -> Execution:
         self._runs += 1
@@ -267,7 +278,7 @@ class _Sweep:
                 story.append(self._impure.deviations[0])
             self._failure = self._failure_of(execution, error, story)
         elif self._impure is None:
-            impurity = self._audit.inspect(execution.history, execution.parts.environment)
+            impurity = self._audit.inspect(execution.history)
             if impurity is not None:
                 story = [impurity.cause, "a replay of the finished run has shown that"]
                 self._impure = self._failure_of(execution, impurity.error, story)
@@ -277,7 +288,7 @@ class _Sweep:
         steps = [step for step in execution.history.steps if step.text not in self._travelled]
         if not steps:
             return
-        travel = Travel(execution.parts.environment.programs)
+        travel = Travel(execution.history.generations[-1].environment.programs)
         for step in steps:
             self._travelled.add(step.text)
             try:
