@@ -223,7 +223,7 @@ def trusts_its_hold(has_bug: bool) -> Do[None]:
 
 
 @program
-def forgets_the_timeout(has_bug: bool) -> Do[None]:
+def forgets_the_timeout(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
         yield from free_signal("approved").timeout(DAY)
@@ -235,7 +235,7 @@ def forgets_the_timeout(has_bug: bool) -> Do[None]:
 
 
 @program
-def charges_again_after_a_reminder(has_bug: bool) -> Do[None]:
+def charges_again_after_a_reminder(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
         yield from free_signal("approved").timeout(DAY)
@@ -256,7 +256,7 @@ def pay_back(has_bug: bool) -> None:
 
 
 @program
-def refunds_after_its_timeout(has_bug: bool) -> Do[None]:
+def refunds_after_its_timeout(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
         yield from free_signal("approved").timeout(DAY)

@@ -41,7 +41,7 @@ def note(_value: object = None) -> None:
 
 
 @program
-def approval() -> Do[str]:
+def approval() -> Do[str, Timeout]:
     try:
         yield from free_signal("approved").timeout(3600)
     except Timeout:
@@ -80,7 +80,7 @@ def test_the_search_lets_a_signal_come_at_both_ends_of_a_downtime(
 
 
 @program
-def waits(how: str) -> Do[int]:
+def waits(how: str) -> Do[Any, Timeout]:
     if how == "beside a step":
         return (yield from race(free_signal("go"), free_call(wait_for_ever)))
     while how == "with reminders":
@@ -111,7 +111,7 @@ def test_a_heartbeat_does_not_keep_a_signal_from_a_run_that_waits_for_it() -> No
         while True:  # noqa: ASYNC110
             await asyncio.sleep(1)
 
-    def start() -> None:
+    def start(_system: object) -> None:
         beats.append(asyncio.create_task(beat()))
 
     def check() -> None:
@@ -137,6 +137,13 @@ def test_with_late_signals_all_is_reached_but_the_verdict_claims_no_proof() -> N
     assert "never reached" not in str(verdict)
     assert "variables of modules" in str(verdict)
     assert not verdict.exhausted
+
+
+def test_the_signals_that_cancelled_runs_leave_unread_are_not_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    crash_sweep(approval(), signals=[("approved", 1), ("approved", 2)], max_downtime=0)
+    assert caplog.messages == []
 
 
 # ------------------------------------------------------------ what is never reached
@@ -289,6 +296,7 @@ HARMLESS: dict[str, Callable[[set[str]], object]] = {
     "sorted": sorted,
     "len and in": lambda names: (len(names), "tea" in names),
     "a sum": lambda names: sum(len(name) for name in names),
+    "a list of them, sorted": lambda names: sorted(list(names)),  # noqa: C414
     "numbers": lambda _: list({1, 2, 3}),
     "the hash of a number": lambda _: hash((1, 2)),
     "a dict of dataclasses": lambda names: len({Item(name): 1 for name in names}),
@@ -296,6 +304,7 @@ HARMLESS: dict[str, Callable[[set[str]], object]] = {
 }
 HARMFUL: dict[str, Callable[[set[str]], object]] = {
     "tuple": tuple,
+    "list": lambda names: list(names),  # noqa: PLW0108 - the name is looked up in the replay
     "join": lambda names: ", ".join(name for name in names),
     "pop": lambda names: names.pop(),
     "the first": lambda names: next(iter(names)),
@@ -332,7 +341,7 @@ def test_another_thread_keeps_the_real_order_of_sets() -> None:
     iterators: list[object] = []
     real = type(iter({"a", "b"}))
     thread = threading.Thread(target=lambda: iterators.append(iter({"a", "b"})))
-    with sets_in_order(is_descending=True, used=note):
+    with sets_in_order([], is_descending=True, used=note):
         thread.start()
         thread.join()
     assert type(iterators[0]) is real

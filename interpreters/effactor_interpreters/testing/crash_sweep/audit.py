@@ -103,12 +103,13 @@ class Audit:
     def _inspect(self, journal: list[Event], environment: Environment) -> Impurity | None:
         self._forbidden_call = ""
         self._set_sites.clear()
-        with sets_in_order(is_descending=False, used=self._set_used), self._watching():
+        modules = environment.programs.modules().values()
+        with sets_in_order(modules, is_descending=False, used=self._set_used), self._watching():
             stuck = _replay(journal, environment)
         if self._forbidden_call:
             return Impurity(self._forbidden_call, stuck or RunStuck(RUN, self._forbidden_call))
         if stuck is None and self._set_sites:
-            with sets_in_order(is_descending=True, used=self._set_used):
+            with sets_in_order(modules, is_descending=True, used=self._set_used):
                 stuck = _replay(journal, environment)
         if stuck is None:
             return None

@@ -25,13 +25,16 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 from uuid import UUID
 
 from effactor._quoting import class_of
+from effactor_interpreters.simulation.sandbox.patches import StandIn
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Generator, Iterable, Iterator
+
+LISTS_READ_SETS_DIRECTLY: Final = sys.version_info >= (3, 13)
 
 _TP_ITER: Final = 62  # the number of this slot in the stable ABI
 _HASH: Final = hash  # the audit replaces the built-in name
@@ -45,8 +48,7 @@ def has_fixed_hash(value: Any) -> bool:
     if isinstance(value, int | float | Decimal | UUID):  # a check for `Number` iterates over sets
         return True
     if isinstance(value, tuple):
-        parts: Any = value
-        return all(map(has_fixed_hash, parts))
+        return all(map(has_fixed_hash, cast("tuple[object, ...]", value)))
     cls = class_of(value)
     if is_dataclass(cls) and cls.__hash__ is not object.__hash__:
         return all(has_fixed_hash(getattr(value, it.name)) for it in fields(cls) if it.compare)
@@ -54,8 +56,14 @@ def has_fixed_hash(value: Any) -> bool:
 
 
 @contextmanager
-def sets_in_order(*, is_descending: bool, used: Callable[[], None]) -> Generator[None]:
-    """Order sets by the hashes of their items, and call *used* whenever that has an effect."""
+def sets_in_order(
+    modules: Iterable[dict[str, Any]], *, is_descending: bool, used: Callable[[], None]
+) -> Generator[None]:
+    """Order sets by the hashes of their items, and call *used* whenever that has an effect.
+
+    Where `LISTS_READ_SETS_DIRECTLY`, a call of `list` is affected only in *modules*, by their
+    globals, and `[*names]` and `extend` are not affected.
+    """
     thread = threading.get_ident()
 
     def ordered(collection: Any) -> list[Any] | None:
@@ -84,7 +92,18 @@ def sets_in_order(*, is_descending: bool, used: Callable[[], None]) -> Generator
             for cls in (set, frozenset):
                 undo.enter_context(_method(cls, "__iter__", iterate))
                 undo.enter_context(_iterated_by_method(cls))
+        for names in modules:
+            if LISTS_READ_SETS_DIRECTLY and "list" not in names:
+                names["list"] = _IteratingList
+                undo.callback(names.pop, "list")
         yield
+
+
+class _IteratingList(list[Any], metaclass=StandIn):
+    """It makes real lists, but asks its argument for an iterator."""
+
+    def __new__(cls, items: Iterable[Any] = (), /) -> Any:
+        return list(iter(items))
 
 
 def _real_iterator(collection: object) -> Iterator[Any]:
@@ -152,12 +171,3 @@ def can_order_sets() -> bool:
     """Tell whether `sets_in_order` works on this Python: on CPython with its global lock."""
     has_lock: Callable[[], bool] = getattr(sys, "_is_gil_enabled", lambda: True)
     return sys.implementation.name == "cpython" and has_lock() and _offset_of_slot() is not None
-
-
-def lists_ignore_order() -> bool:
-    """Tell whether `list(a_set)` reads the set's memory itself, as it does since Python 3.13."""
-    probe = {"a", "b"}
-    uses: list[None] = []
-    with sets_in_order(is_descending=False, used=lambda: uses.append(None)):
-        list(probe)
-    return not uses

@@ -8,6 +8,7 @@ happened at all? Only then is the run cancelled. Otherwise the verdict says that
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -20,19 +21,23 @@ from effactor._arguments import check_callable, check_type, waiting_time
 from effactor.errors import BadToken, RunStuck, Unencodable
 from effactor.programs._exits import Interrupted
 from effactor.programs._structure import is_program
+from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.travel import Travel
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.execution import MAX_ROUNDS, Execution
 from effactor_interpreters.testing.crash_sweep.processes import Process
 from effactor_interpreters.testing.crash_sweep.search import Search
-from effactor_interpreters.testing.crash_sweep.set_order import can_order_sets, lists_ignore_order
+from effactor_interpreters.testing.crash_sweep.set_order import (
+    LISTS_READ_SETS_DIRECTLY,
+    can_order_sets,
+)
 from effactor_interpreters.testing.crash_sweep.story import story_of
 from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Subject, release_of
 from effactor_interpreters.testing.crash_sweep.trials import Trial
@@ -155,6 +160,9 @@ def crash_sweep(
         patches = Patches()
         cleanup.callback(patches.undo)
         patches.put_inside(VirtualOwner, "out_of_fuel", _out_of_fuel)
+        quiet = _EachErrorOnce()
+        LOG.addFilter(quiet)
+        cleanup.callback(LOG.removeFilter, quiet)
         sweep = _Sweep(subject, cleanup, needs_travel=temporal)
         if token is not None:
             return sweep.replay(token)
@@ -178,6 +186,24 @@ def _out_of_fuel(world: SimulatedWorld, owner: VirtualOwner, fiber: Fiber) -> bo
     """Raise `Livelock` in a program that loops without a step."""
     world.refuel("/run")
     return _OUT_OF_FUEL(owner, fiber)
+
+
+@final
+class _EachErrorOnce(logging.Filter):
+    """Keeps the trials from warning of what the sweep has caused, such as unread signals."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._seen: set[str] = set()
+
+    @override
+    def filter(self, record: logging.LogRecord) -> bool:
+        if current_world() is None:
+            return True
+        text = record.getMessage()
+        is_new = text not in self._seen
+        self._seen.add(text)
+        return is_new and record.levelno >= logging.ERROR
 
 
 class _SweepVerdict(Verdict):
@@ -323,7 +349,7 @@ class _Sweep:
             yield f"not tried: {text}"
         if not can_order_sets():
             yield "not tried: other orders of sets, which this Python does not allow"
-        elif lists_ignore_order():
-            yield "not tried: other orders of list(a_set), which this Python does not allow"
+        elif LISTS_READ_SETS_DIRECTLY:
+            yield "not tried: other orders of a set in [*a_set] and extend(a_set), on this Python"
         yield "not tried: a second crash of one run, other orders of events, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"
