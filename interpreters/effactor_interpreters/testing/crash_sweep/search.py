@@ -68,21 +68,27 @@ class Search:
                 self._add_downtimes(trial, execution.resumption)
         elif trial.cancel is not None:
             if execution.history.has_steps_after_cancel():
-                for point in execution.points:
-                    self._add_crash(trial, point)
+                self._add_crashes_in_finalizers(trial, execution.points)
         else:
             self._add_points(trial, execution.points)
             if trial.late is not None and trial.late.arrival == "last":
                 self._add_arrivals(trial, trial.late, execution.points)
 
     def _add_points(self, trial: Trial, points: list[Point]) -> None:
-        # An `Again` can bring one trial to the same place twice, with other results behind it.
+        # Within one trial all count: an `Again` can lead to the same place in another state.
         new_points = [point for point in points if point.place not in self._places]
         self._places.update(point.place for point in new_points)
         for point in new_points:
             self._add_crash(trial, point)
             if point.can_cancel:
                 self._cancellations.append(trial._replace(cancel=point.moment))
+
+    def _add_crashes_in_finalizers(self, trial: Trial, points: list[Point]) -> None:
+        # What a finalizer finds depends on where the run was cancelled, so each of its points
+        # counts again. A late signal adds only the finalizers that no other trial has.
+        for point in points:
+            if trial.late is None or point.kind not in self._kinds:
+                self._add_crash(trial, point)
 
     def _add_crash(self, trial: Trial, point: Point) -> None:
         crash = trial._replace(crash=point.moment)
@@ -105,7 +111,7 @@ class Search:
             # The points around the step have all of them, and a step has many awaits.
             fixed = _DOWNTIMES[-1:] if is_in_step else _DOWNTIMES
             downtimes.update(int(min(each, self._max_downtime)) for each in fixed)
-        elif is_in_step:
+        elif is_in_step or trial.cancel is not None:
             return
         self._trials += [trial._replace(downtime=each) for each in sorted(downtimes) if each]
         if trial.late is not None and resumption.lacks_signal:
