@@ -131,11 +131,11 @@ class Execution:
     def run(self) -> None:
         """Run the trial, within `guarded()`."""
         with self._watching:
-            self._live(Process(self.trial.seed), self._subject.release)
+            self._live(Process(self.trial.seed, self._subject.max_steps), self._subject.release)
 
     def _live(self, process: Process, release: Release) -> None:
         main = partial(self._main, process, release)
-        run = process.live(main, self._subject.max_steps, self._context)
+        run = process.live(main, self._context)
         if not process.is_dead and run.error is not None:
             self.error = run.error
             self.trace = Trace(tuple(each for each in run.trace if each.source == "/run"))
@@ -186,7 +186,8 @@ class Execution:
         self._dead.callback(process.close)
         # With another seed, it draws other random numbers.
         seed = self.trial.seed + self._moment.transaction
-        self._live(Process(seed, process), self._subject.upgrade or self._subject.release)
+        successor = Process(seed, self._subject.max_steps, process)
+        self._live(successor, self._subject.upgrade or self._subject.release)
         raise ProcessDied
 
     def _machine(self) -> Machine | None:

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 A = TypeVar("A")
 
 _ON_TIME: Final = Conditions(jitter=0, max_delay=0)
-_MAX_REFUELS: Final = 100
+_STEPS_PER_REFUEL: Final = 100  # as in `simulate`
 _STEPS_BETWEEN_TURNS: Final = 100
 _READ_END: Final = """
     SELECT generation, (SELECT max(n) FROM events WHERE run = id) FROM runs WHERE id = ?
@@ -98,8 +98,10 @@ class Process(SimulatedWorld):
         is_dead: Whether it has crashed.
     """
 
-    def __init__(self, seed: int, dead: Process | None = None) -> None:
-        super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, _MAX_REFUELS)
+    def __init__(self, seed: int, max_steps: int, dead: Process | None = None) -> None:
+        max_refuels = max(1, max_steps // _STEPS_PER_REFUEL)
+        super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, max_refuels)
+        self.max_steps = max_steps
         self.observer: ProcessObserver | None = None
         self.is_dead = False
         self._suspended: list[asyncio.Task[Any]] = []
@@ -117,17 +119,14 @@ class Process(SimulatedWorld):
         return cast("SweptDatabase", self.databases[FILE])
 
     def live(
-        self,
-        main: Callable[[ActorSystem], Coroutine[Any, Any, None]],
-        max_steps: int,
-        context: Context,
+        self, main: Callable[[ActorSystem], Coroutine[Any, Any, None]], context: Context
     ) -> Run[Any]:
         """Simulate in a copy of *context*, until the end of *main* or until the crash."""
 
         def scenario(sim: Simulation) -> None:
             sim.run_coroutine(main(sim.system))
 
-        return context.copy().run(run_in, self, scenario, max_steps)
+        return context.copy().run(run_in, self, scenario, self.max_steps)
 
     def die(self) -> None:
         """Crash."""

@@ -284,7 +284,7 @@ class _Sweep:
 
         if subject.check is None:
             return True
-        return Process(seed).live(main, subject.max_steps, copy_context()).ok
+        return Process(seed, subject.max_steps).live(main, copy_context()).ok
 
     def _run(self, trial: Trial) -> Execution:
         self._runs += 1
