@@ -96,12 +96,8 @@ def with_uuid(*before: Program[Any]) -> Program[Any]:
     return drawn
 
 
-def expired(*seconds: float) -> Program[Any]:
-    """Wait for a signal that never comes, inside of timeouts: the innermost is the first."""
-    wait: Program[Any, Any] = free_signal("never")
-    for each in seconds:
-        wait = wait.timeout(each).attempt().tap(lambda _, each=each: call(int(each > 100)))
-    return wait
+def expired(seconds: float) -> Program[Any]:
+    return free_signal("never").timeout(seconds).attempt().then(call(0))
 
 
 REFUSED = free_call(int, "x").refine(ValueError)
@@ -118,7 +114,10 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
         free_signal("never").timeout(1),
         free_signal("never").timeout(DAY).then(call(5)).timeout(1),
     ),
-    "outer of two has fired": (expired(500, 1), expired(600, 2)),
+    "cancelled before it was stored": (
+        race(ONE, pure(0)),
+        race(free_call(str, 2), pure(0)),
+    ),
     "backoff changed": (REFUSED.retry(spaced(1) & recurs(2)), REFUSED.retry(spaced(9) & recurs(2))),
     "backoff added": (REFUSED.retry(2), REFUSED.retry(exponential(1, jitter=1.0) & recurs(2))),
     "concurrency": (gather([SLOW, SLOW], concurrency=1), gather([SLOW, SLOW])),
@@ -205,6 +204,31 @@ async def test_a_replay_that_begins_the_same_must_also_cancel_the_same_and_not_e
     with pytest.raises(RunStuck) as stuck:
         await life(after)
     assert stuck.value.stored.startswith(stored)
+
+
+def within(**timeouts: float) -> Program[Any, Any]:
+    """Wait for ever inside of timeouts, the innermost first; return the name of one that fires."""
+    wait: Program[Any, Any] = free_signal("never")
+    for name, seconds in timeouts.items():
+        wait = wait.timeout(seconds).lash(lambda _, name=name: pure(name))
+    return wait.tap(lambda _: REST)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (within(other=500, fired=1), within(other=1, fired=600)),
+        (within(fired=1), within(other=500, fired=1)),
+        (within(fired=1), within(fired=2, other=500)),
+    ],
+    ids=["by its rank", "by its length", "else the innermost"],
+)
+@simulated
+async def test_of_several_timeouts_at_one_position_the_one_that_has_fired_is_found(
+    before: Any, after: Any
+) -> None:
+    await life(before, 60)
+    assert await life(after) == "fired"
 
 
 @simulated

@@ -11,11 +11,23 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from effort import scaled
-from lives import DAY, as_main, events_of, life, outsider, process, simulated, slow, until
+from lives import (
+    DAY,
+    as_main,
+    events_of,
+    journal_of,
+    life,
+    outsider,
+    process,
+    simulated,
+    slow,
+    until,
+)
 
 from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, program, pure
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
+from effactor.programs import Again
 from effactor_interpreters.durable.events import Reaction, Wait
 from effactor_interpreters.storage.database import Database
 
@@ -173,6 +185,48 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
         await until(lambda: len(turns_at) == len(steps))
     counter.cancel()
     assert max(turns_at.count(turn) for turn in set(turns_at)) <= 150
+
+
+@program
+def long_then_again(is_first: bool) -> Do[Any]:
+    yield from gather([free_call(abs, number) for number in range(600 if is_first else 1)])
+    yield from free_signal("go")
+    return Again(long_then_again(False))
+
+
+async def test_a_journal_that_is_replaced_while_it_is_read_is_read_again(file: Path) -> None:
+    async with process(long_then_again, path=file) as durable:
+        await durable.start(long_then_again(True), id="r")
+        await waiting(durable)
+        journal = journal_of(durable)
+        first_page = await journal.page("r", -1)
+        await durable.signal("r", "go")
+        await until(lambda: len(sql(file, "SELECT 1 FROM events")) == 2)
+        assert len((await journal.events("r", first_page)).events) == 2
+
+
+@simulated
+async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed() -> None:
+    attempts: list[None] = []
+
+    @program
+    def main() -> Do[object]:
+        attempts.append(None)
+        yield from pure(None)
+        return object() if len(attempts) == 1 else "mended"
+
+    async with process(main) as durable:
+        journal = journal_of(durable)
+        mark_stuck = journal.mark_stuck
+
+        async def mark_stuck_and_signal(*arguments: Any, **options: Any) -> None:
+            await mark_stuck(*arguments, **options)
+            await durable.signal("r", "again")
+
+        vars(journal)["mark_stuck"] = mark_stuck_and_signal
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        assert (await durable.status("r")).state == "succeeded"
 
 
 # ------------------------------------------------------------ what later pages need

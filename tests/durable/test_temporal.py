@@ -387,7 +387,7 @@ def long_text_or_failure(number: int) -> str:
     CALLS.append(str(number))
     if CALLS == ["0", "1", "2", "3"]:
         raise BusyError
-    return Random(number).randbytes(490_000).hex()  # noqa: S311
+    return Random(number).randbytes(490_000).hex()
 
 
 async def test_a_restart_copies_a_journal_that_is_larger_than_a_payload(engine: Engine) -> None:

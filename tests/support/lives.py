@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
 
     from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.journal import Journal
 
 P = ParamSpec("P")
 
@@ -114,11 +115,15 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
         return SUSPENDED if running.cancel() else running.result()
 
 
-async def events_of(durable: Durable, run: str = "r") -> list[Event]:
-    """Read the journal of a run on SQLite."""
+def journal_of(durable: Durable) -> Journal:
     engine = durable._engine  # pyright: ignore[reportPrivateUsage]
     assert isinstance(engine, SqlEngine)
-    return (await engine.journal.events(run)).events
+    return engine.journal
+
+
+async def events_of(durable: Durable, run: str = "r") -> list[Event]:
+    """Read the journal of a run on SQLite."""
+    return (await journal_of(durable).events(run)).events
 
 
 async def until(is_true: Callable[[], Any]) -> None:
