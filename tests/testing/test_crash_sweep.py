@@ -30,6 +30,7 @@ from effactor import (
     free_signal,
     free_sleep,
     free_tell,
+    gather,
     handler,
     program,
     pure,
@@ -251,6 +252,21 @@ def test_a_dead_process_does_nothing_more() -> None:
         assert seen == {whole, ("begin", *whole), (*whole, *whole)}
         seen.clear()
         log.clear()
+
+
+def test_a_step_of_a_dead_process_does_not_continue_after_the_check() -> None:
+    provider = Provider()
+
+    async def charge_later() -> None:
+        await asyncio.sleep(2)
+        provider.charge("ada")
+
+    @program
+    def main() -> Do[None]:
+        yield from gather([free_call(charge_later), free_sleep(1)])
+
+    assert crash_sweep(main(), token="crash-3.0-down-0-seed-0")  # noqa: S106 - when the sleep ends
+    assert provider.charges == ["ada"]
 
 
 def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatch) -> None:
