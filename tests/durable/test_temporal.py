@@ -249,6 +249,17 @@ async def test_a_run_continues_while_a_worker_that_lacks_its_program_shares_the_
     await replay(engine.where, [engine.id])
 
 
+@pytest.mark.parametrize("cache", [0, 1])
+async def test_a_worker_with_no_room_in_its_cache_drops_no_task(engine: Engine, cache: int) -> None:
+    client = await connected(engine.where, max_cached_workflows=cache)
+    ids = [f"{engine.id} {number}" for number in range(8)]
+    async with process(wide, path=client, queue=engine.id, **engine.options) as durable:
+        await ticking(asyncio.gather(*(durable.run(wide(3, 0), id=each) for each in ids)))
+    for engine.id in ids:
+        events = await events_of(engine)
+        assert not any(it.HasField("workflow_task_timed_out_event_attributes") for it in events)
+
+
 @dataclass(frozen=True)
 class Price(Effect[str]):
     item: str

@@ -24,7 +24,9 @@ from temporalio import activity, workflow
 from temporalio.client import Client, WorkflowExecution
 from temporalio.common import RawValue
 from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
-from temporalio.worker import Worker
+from temporalio.plugin import SimplePlugin
+from temporalio.worker import Worker, WorkerConfig
+from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, StoreFailed
@@ -56,6 +58,7 @@ SHUTDOWN_TIMEOUT: Final = 15.0  # seconds; without its server, a worker does not
 _PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
 _QUIET: Final = 0.15  # seconds without a decision, after which a leaving worker stops to poll
 _QUIET_ATTEMPTS: Final = 6
+_CACHED_FOR_EACH_TASK: Final = 10  # workflows; as in the defaults of Temporal
 _REMEMBERED: Final = 100_000  # stuck runs
 
 
@@ -73,6 +76,24 @@ class _Misfit(NamedTuple):
 
     history_length: int
     error: RunStuck
+
+
+@final
+class _FewTasksForASmallCache(SimplePlugin):
+    """Limits the workflow tasks of a worker whose cache a plugin of the client has made small.
+
+    To make room, Temporal evicts the least recently used workflow, even during its local activity.
+    Its task is then dropped, and repeated after 10 seconds. So that one must always be idle.
+    """
+
+    @override
+    def configure_worker(self, config: WorkerConfig) -> WorkerConfig:
+        if config.get("tuner") is None and config.get("max_concurrent_workflow_tasks") is None:
+            tasks = config.get("max_cached_workflows", 0) // _CACHED_FOR_EACH_TASK
+            config["max_concurrent_workflow_tasks"] = max(tasks, 1)
+            if tasks <= 1:  # Temporal allows a single task only without a cache
+                config["max_cached_workflows"] = 0
+        return config
 
 
 @final
@@ -182,6 +203,7 @@ class TemporalWorker:
             task_queue=self._state.connection.queue,
             workflows=[self.workflow],
             activities=[step, decide, copy_journal],
+            plugins=[_FewTasksForASmallCache("effactor")],
             max_concurrent_activities=1000,
             max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
             sticky_queue_schedule_to_start_timeout=timedelta(seconds=2),  # if this worker is lost
