@@ -369,6 +369,32 @@ async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
         assert await ticking(durable.result(engine.id)) == 3
 
 
+async def entered_and_left() -> None:
+    CALLS.append("entered")
+    await asyncio.sleep(0.3)
+    CALLS.append("left")
+
+
+async def test_steps_that_were_lost_twice_are_repeated_one_at_a_time(
+    engine: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=0.3))
+    CALLS.clear()
+    lost: list[str] = []
+
+    async def vanish_twice(execute: Callable[[], Awaitable[Any]]) -> Any:
+        lost.append(position := activity.info().activity_id)
+        if len(lost) == 4:
+            monkeypatch.undo()
+        if lost.count(position) <= 2:
+            activity.raise_complete_async()
+        return await execute()
+
+    await intercepted(engine, vanish_twice)
+    await engine.finish(as_main(gather([free_call(entered_and_left)] * 2)))
+    assert CALLS == ["entered", "left"] * 2
+
+
 async def test_a_worker_that_was_paused_does_not_begin_a_step_that_is_stored(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -31,6 +31,7 @@ from typing_extensions import override
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.engine import report_failure
+from effactor_interpreters.durable.events import Event
 from effactor_interpreters.durable.machine import DAMAGED, Machine
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
@@ -88,8 +89,9 @@ class _FewTasksForASmallCache(SimplePlugin):
 
     @override
     def configure_worker(self, config: WorkerConfig) -> WorkerConfig:
-        if config.get("tuner") is None and config.get("max_concurrent_workflow_tasks") is None:
-            tasks = config.get("max_cached_workflows", 0) // _CACHED_FOR_EACH_TASK
+        options: dict[str, Any] = dict(config)
+        if options["tuner"] is None and options["max_concurrent_workflow_tasks"] is None:
+            tasks: int = options["max_cached_workflows"] // _CACHED_FOR_EACH_TASK
             config["max_concurrent_workflow_tasks"] = max(tasks, 1)
             if tasks <= 1:  # Temporal allows a single task only without a cache
                 config["max_cached_workflows"] = 0
@@ -256,8 +258,7 @@ class TemporalWorker:
 
     async def _in_system(self, work: Callable[[], Coroutine[Any, Any, A]]) -> A:
         """Run a coroutine on the event loop of the system, without the context of the activity."""
-        loop = self._decision_loop
-        handover: Handover[A] = self._context.copy().run(partial(Handover, loop, work))
+        handover = self._context.copy().run(lambda: Handover(self._decision_loop, work))
         try:
             while not (await asyncio.wait([handover.result], timeout=HEARTBEAT_INTERVAL))[0]:
                 if handover.take_back_if_overdue():
@@ -346,9 +347,11 @@ class TemporalWorker:
         except LookupError:
             reason = f"the failed run {quoted(info.workflow_id)} was deleted; cancel it by force"
             raise RunStuck(reader.description.id, reason) from None
-        end = first
+        page: list[Event] = []
         size = 0
-        while end < len(journal) and size < _PAGE_BYTES:
-            size += len(journal[end].body) + len(journal[end].reaction)
-            end += 1
-        return packed([journal[first:end], end == len(journal)])
+        for event in journal[int(first) :]:
+            page.append(event)
+            size += len(event.body) + len(event.reaction)
+            if size > _PAGE_BYTES:
+                break
+        return packed([page, first + len(page) == len(journal)])
