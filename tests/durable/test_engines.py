@@ -478,6 +478,16 @@ async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Eng
             await durable.status(engine.id)
 
 
+def refuse(text: str) -> None:
+    raise ValueError(text)
+
+
+async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(engine: Engine) -> None:
+    main = as_main(free_call(slow, "a\udc80", 0).bind(lambda it: free_call(refuse, it)))
+    with pytest.raises(ValueError, match="a\udc80"):
+        await engine.finish(main)
+
+
 @dataclass(frozen=True)
 class Quote(Effect[str]):
     item: str

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from itertools import count
-from typing import Any, Final, NamedTuple, TypeVar, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
 from temporalio import activity, workflow
 from temporalio.client import Client, WorkflowExecution
@@ -31,7 +31,6 @@ from typing_extensions import override
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.engine import report_failure
-from effactor_interpreters.durable.events import Event
 from effactor_interpreters.durable.machine import DAMAGED, Machine
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
@@ -52,6 +51,9 @@ from effactor_interpreters.durable.temporal.step_activity import (
 )
 from effactor_interpreters.durable.temporal.system_loop import Handover, SystemLoop
 from effactor_interpreters.durable.temporal.workflow import RunWorkflow
+
+if TYPE_CHECKING:
+    from effactor_interpreters.durable.events import Event
 
 A = TypeVar("A")
 
