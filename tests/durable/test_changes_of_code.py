@@ -151,6 +151,7 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
     "exception": (REST, pure(1).bind(fails), "raises KeyError: 'setting'"),
     "exception in a saga": (saga("days"), saga("typo"), "raises KeyError: 'typo', .*'refund'"),
     "id of a message": (note(id="a"), note(id="b"), "begins it with other arguments"),
+    "message of an event": (free_publish(NEWS, "a"), free_publish(NEWS, "b"), "publish 'b'"),
     "key of an event": (
         free_publish(NEWS, "a", key="1"),
         free_publish(NEWS, "a", key="2"),

@@ -9,7 +9,17 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from lives import DAY, Book, Note, as_main, events_of, life, process, simulated
 
-from effactor import ActorSystem, Program, free_ask, free_call, free_sleep, race, virtual
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    free_ask,
+    free_call,
+    free_sleep,
+    program,
+    race,
+    virtual,
+)
 from effactor.errors import RunSuspended
 from effactor.interpreters import Durable
 
@@ -145,3 +155,29 @@ async def test_the_last_outcome_is_stored_while_the_run_waits_for_its_losers() -
         await asyncio.sleep(2)
         assert [event.kind for event in await events_of(durable)] == ["start", "step"]
     assert await life(body) == "winner"
+
+
+@ENDS
+@simulated
+async def test_a_step_that_runs_another_run_is_repeated_and_does_not_fail(end: Any) -> None:
+    opened: list[Durable] = []
+
+    @program
+    def child() -> Do[str]:
+        yield from free_sleep(60)
+        return "delivered"
+
+    async def run_child() -> str:
+        await asyncio.sleep(2)  # until the grace period
+        return await opened[-1].run(child(), id="child")
+
+    main = as_main(free_call(run_child))
+    async with ActorSystem() as system, Durable(system, "shop.db", [main, child]) as durable:
+        opened.append(durable)
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        if end is not None:
+            await end(system)
+    async with process(main, child) as durable:
+        opened.append(durable)
+        assert await durable.result("r") == "delivered"

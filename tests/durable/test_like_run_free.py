@@ -101,6 +101,45 @@ async def test_a_timeout_of_zero_fires_for_a_step_that_waits() -> None:
         await life(free_call(asyncio.sleep, 1).timeout(0))
 
 
+def add_fee(amounts: list[int]) -> None:
+    amounts.append(2)
+
+
+def test_a_step_that_changes_its_arguments_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        await life(free_call(sum, [1]).then(free_call(add_fee, [1])))
+
+    run()
+    assert "`call add_fee([1])` have changed during that step" in caplog.text
+    assert "sum" not in caplog.text
+
+
+async def raise_at_cancellation() -> None:
+    try:
+        await asyncio.sleep(5)
+    finally:
+        raise KeyError("cleanup")
+
+
+def test_the_exception_of_a_cancelled_step_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        with pytest.raises(Timeout):
+            await life(free_call(raise_at_cancellation).timeout(1))
+
+    run()
+    assert "cleanup" in caplog.text
+
+
+async def test_a_step_that_raises_generator_exit_makes_its_run_stuck(tmp_path: Path) -> None:
+    def leave() -> None:
+        raise GeneratorExit
+
+    with pytest.raises(RunStuck, match="has raised GeneratorExit"):
+        await on_a_file(free_call(leave), tmp_path)
+
+
 # ------------------------------------------------------------ tells
 
 
@@ -201,6 +240,7 @@ def buying(forgotten: Callable[[], object]) -> Program[str]:
         lambda: free_call(charge, 1),
         lambda: free_call(charge, 1).tap(pure).timeout(1).retry(3),
         lambda: pay(1),
+        lambda: (pay(1),),
         lambda: gather([pay(1), pay(2)]),
         lambda: free_ask(BOOK, Note("a")),
         lambda: free_signal("approved"),
@@ -238,7 +278,8 @@ async def test_a_program_that_is_kept_or_not_needed_is_no_discard() -> None:
     def buy() -> Do[int, Any]:
         steps: list[Program[None]] = []
         steps.append(paying(1))
-        steps.extend(map(paying, [2, 3]))
+        steps.extend(map(paying, [2]))
+        _ = steps.extend(map(paying, [3]))  # type: ignore[func-returns-value]
         steps.extend(pay(cents) for cents in [4])
         refund = paying(-1)
         by_name = {"a": paying(5)}

@@ -13,6 +13,8 @@ from effactor import (
     AskTimeout,
     Do,
     Program,
+    SendOptions,
+    Succeeded,
     Timeout,
     fail,
     free_ask,
@@ -25,7 +27,7 @@ from effactor import (
     pure,
     virtual,
 )
-from effactor.errors import RunStuck
+from effactor.errors import AskLost, RunStuck
 from effactor.programs import step_key
 
 
@@ -140,7 +142,7 @@ async def test_a_restart_refuses_to_pass_a_compensation_unless_at_says_so(style:
     provider = Provider("ship")
     await failed(saga(provider, style))
     provider.down.clear()
-    with pytest.raises(ValueError, match=r"has performed `call .*'refund'.*pass at=2;"):
+    with pytest.raises(ValueError, match=r"at event 2, and has then performed `call .*'refund'"):
         await restarted(saga(provider, style))
     assert await restarted(saga(provider, style), at=1) == "ship"
     assert provider.effects == ["charge", "refund", "charge", "ship"]
@@ -148,9 +150,92 @@ async def test_a_restart_refuses_to_pass_a_compensation_unless_at_says_so(style:
         assert "'refund'" in (await events_of(other))[1].what
 
 
+@simulated
+async def test_at_repeats_each_later_step_of_a_gather() -> None:
+    provider = Provider("car")
+    booking = gather([provider.step("hotel", 1), provider.step("flight", 2)])
+    body = booking.then(provider.step("car").ensure(provider.step("undo")))
+    await failed(body)
+    provider.down.clear()
+    await restarted(body, at=1)
+    assert sorted(provider.effects) == ["car", *["flight"] * 2, *["hotel"] * 2, *["undo"] * 2]
+
+
+@pytest.mark.parametrize(("at", "notes"), [(None, ["charge"]), (1, ["charge", "charge"])])
+@simulated
+async def test_a_step_that_at_repeats_gets_a_new_id_from_the_draw_before_it(
+    at: int | None, notes: list[str]
+) -> None:
+    provider, book = Provider("ship"), virtual(Book, "b")
+
+    def charge(once: object) -> Program[int, Any]:
+        return free_ask(book, Note("charge"), options=SendOptions(id=str(once)))
+
+    body = free_uuid().bind(charge).then(provider.step("ship")).then(free_sleep(DAY))
+    await failed(body)
+    provider.down.clear()
+    async with outsider() as other:
+        await other.restart("r", at)
+    await life(body, 60)
+    assert await life(body.then(free_ask(book, Read()))) == notes
+
+
+@simulated
+async def test_the_end_as_at_repeats_no_step() -> None:
+    provider = Provider("coupon")
+    before = provider.step("coupon").exit().then(provider.step("charge"))
+    await failed(before.then(fail(KeyError("address"))), KeyError)
+    with pytest.raises(ValueError, match=r"at=3 repeats none.*succeeded `.*'charge'.*\(at=2\)"):
+        await restarted(before)
+    assert await restarted(before, at=3) == "charge"
+    assert provider.calls == ["coupon", "charge"]
+
+
+@simulated
+async def test_the_failure_is_the_timeout_whose_error_has_ended_the_run() -> None:
+    provider = Provider()
+    cleanup = free_signal("never").timeout(1).attempt()
+    await failed(provider.step("charge", 9).timeout(5).ensure(cleanup), Timeout)
+    assert await restarted(provider.step("charge", 9).timeout(10).then(pure("ok"))) == "ok"
+
+
+@simulated
+async def test_a_sibling_that_has_failed_too_gets_a_new_key() -> None:
+    provider = Provider("a", "b")
+    body = gather([provider.step("a", 1).ensure(free_sleep(5)), provider.step("b", 2).exit()])
+    await failed(body)
+    provider.down.clear()
+    assert await restarted(body) == ["a", Succeeded("b")]
+
+
+@simulated
+async def test_a_call_that_has_lost_its_ask_keeps_its_key() -> None:
+    keys: list[str] = []
+
+    def forward() -> None:
+        keys.append(step_key())
+        if len(keys) == 1:
+            raise AskLost("/card", "charge")
+
+    await failed(free_call(forward), AskLost)
+    await restarted(free_call(forward))
+    assert keys[0] == keys[1]
+
+
+@simulated
+async def test_a_restart_gives_later_draws_a_new_seed() -> None:
+    provider = Provider("ship")
+    drawn: list[object] = []
+    body = provider.step("charge").then(free_uuid().map(drawn.append)).then(provider.step("ship"))
+    await failed(body)
+    provider.down.clear()
+    await restarted(body, at=1)
+    assert drawn[0] != drawn[1]
+
+
 @pytest.mark.parametrize("style", ["except", "typo"])
 @simulated
-async def test_the_at_of_a_refusal_continues_from_the_failure(style: str) -> None:
+async def test_the_event_of_a_refusal_continues_from_the_failure(style: str) -> None:
     provider = Provider("ship")
     await failed(saga(provider, style))
     provider.down.clear()

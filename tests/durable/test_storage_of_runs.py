@@ -30,6 +30,7 @@ from effactor.interpreters import explore
 from effactor.programs import Again
 from effactor_interpreters.durable.events import Reaction, Wait
 from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -146,6 +147,14 @@ async def test_an_owner_whose_journal_another_has_written_performs_nothing_more(
         await life(free_call(write).then(free_call(performed.append, "a")), path=file)
     assert performed == []
     assert sql(file, "SELECT 1 FROM events WHERE kind = 'step'") == []
+
+
+async def test_a_signal_that_is_in_the_inbox_at_the_end_stays_in_the_journal(file: Path) -> None:
+    def signal_from_outside() -> None:
+        sql(file, "INSERT INTO inbox (run, at, kind, key, body) VALUES ('r', 0, 'signal', 'a', 7)")
+
+    await life(free_call(signal_from_outside), path=file)
+    assert sql(file, "SELECT key, body FROM events WHERE kind = 'signal'") == [("a", "7")]
 
 
 async def test_a_start_whose_caller_is_cancelled_still_runs(file: Path) -> None:
@@ -303,7 +312,7 @@ async def test_nothing_of_a_shared_object_but_its_name_is_stored_or_shown(
         await durable.start(paying(gateway, ending), id="r")
         await until(lambda: durable.runs("failed"))
         assert "gateway" in (await durable.status("r")).program
-    assert SECRET not in "".join(caplog.messages)
+    assert SECRET not in caplog.text
     assert SECRET not in str(sql(file, "SELECT * FROM runs JOIN events ON run = id"))
 
 
@@ -317,6 +326,26 @@ async def test_a_hidden_field_is_in_no_text_of_a_run() -> None:
         texts = [event.what + event.reaction for event in await events_of(durable)]
     assert "ada" in stuck.value.reason
     assert SECRET not in stuck.value.reason + "".join(texts)
+
+
+@dataclass
+class LoginFailed(Exception):
+    user: str
+    password: str = field(repr=False)
+
+
+def log_in() -> None:
+    raise LoginFailed("ada", SECRET)
+
+
+async def test_a_hidden_field_of_an_exception_is_not_shown_or_logged(
+    file: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    with pytest.raises(LoginFailed):
+        await life(free_call(log_in), path=file)
+    texts = [shown(body) for [body] in sql(file, "SELECT body FROM events")]
+    assert "in log_in" in caplog.text
+    assert SECRET not in caplog.text + "".join(texts)
 
 
 @program

@@ -304,3 +304,24 @@ class Made:
 def test_only_the_result_of_a_constant_factory_may_be_ignored() -> None:
     [state] = json.loads(VALUES.dumps(Made())).values()
     assert list(state) == ["?tags", "?accepted", "day"]
+
+
+class OwnOffset(tzinfo):
+    """As the zones that dateutil parses."""
+
+    @override
+    def utcoffset(self, dt: datetime | None) -> timedelta:
+        return timedelta(hours=2)
+
+    @override
+    def dst(self, dt: datetime | None) -> None:
+        return None
+
+    @override
+    def tzname(self, dt: datetime | None) -> None:
+        return None
+
+
+def test_a_time_with_the_fixed_offset_of_another_library_is_stored() -> None:
+    text = Values().dumps(datetime(2026, 1, 2, tzinfo=OwnOffset()))
+    assert Values().loads(text).isoformat() == "2026-01-02T00:00:00+02:00"

@@ -19,7 +19,7 @@ import dis
 import sys
 from bisect import bisect_right
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 
 from effactor.programs._structure import is_program
 
@@ -61,13 +61,19 @@ def _fates_in(code: CodeType) -> _Fates:
             instruction = instructions[index]
             if instruction.opname in _JUMPS:
                 index = offsets.index(instruction.argval)
-            elif instruction.opname in _SKIPPED and index + 1 < len(instructions):
+            elif _passes_on(instruction) and index + 1 < len(instructions):
                 index += 1
             else:
                 return _fate_at(instruction, read)
         return "used"
 
     return _Fates(offsets, [fate(index) for index in range(len(instructions))])
+
+
+def _passes_on(instruction: dis.Instruction) -> bool:
+    """Tell whether the next instruction decides. A tuple of one is a trailing comma."""
+    is_single = instruction.opname in {"BUILD_TUPLE", "BUILD_LIST"} and instruction.arg == 1
+    return is_single or instruction.opname in _SKIPPED
 
 
 def _variables(instruction: dis.Instruction) -> tuple[str, ...]:
@@ -107,6 +113,7 @@ class DiscardWatcher:
 
     def __init__(self) -> None:
         self._suspect: Discard | None = None
+        self._storing_frame: FrameType | None = None  # that stores the suspect, and never reads it
         self._found: Discard | None = None
 
     def built(self, node: object, constructor: FrameType) -> None:
@@ -131,19 +138,29 @@ class DiscardWatcher:
         if not is_program(node):
             return
         self._suspect = Discard(node, frame.f_code.co_filename, frame.f_lineno)
-        if fate == "never read":  # its variable refers to it, but that is of no use
-            self._found = self._suspect
+        self._storing_frame = frame if fate == "never read" else None
 
     def _judge_suspect(self) -> None:
         suspect = self._suspect
         assert suspect is not None
         self._suspect = None
-        unused = Discard(object(), "", 0)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        if sys.getrefcount(suspect.program) == sys.getrefcount(unused.program):
-            self._found = self._found or suspect
+        frame = self._storing_frame
+        self._storing_frame = None
+        if frame is None:
+            is_discarded = _has_no_other_reference(suspect)
+        else:
+            is_discarded = any(each is suspect.program for each in frame.f_locals.values())
+        if is_discarded and self._found is None:
+            self._found = suspect
 
     def found(self) -> Discard | None:
         """Return a program that was discarded so far. Call it when the program hands over."""
         if self._suspect is not None:
             self._judge_suspect()
         return self._found
+
+
+def _has_no_other_reference(suspect: Discard) -> bool:
+    # Not a constant, because versions of Python count the references of a call differently.
+    alone = suspect._replace(program=cast("Any", object()))
+    return sys.getrefcount(suspect.program) == sys.getrefcount(alone.program)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 from effactor._quoting import quoted
 from effactor.errors import AskFailed, RunStuck, Undecodable
 from effactor.programs._exits import Died
+from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import LOG, error_of
 
@@ -219,13 +220,15 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
         return
     assert machine.outcome is not None
     error = error_of(machine.outcome)
+    with machine.values.naming_shared():
+        traceback = without_secrets(error) if isinstance(error, BaseException) else None
     text = "the run %s has failed: %s"
     if isinstance(machine.outcome, Died):
-        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=error)
+        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=traceback)
     elif is_awaited:
         return
     elif isinstance(error, AskFailed):
-        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=error)
+        LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=traceback)
     else:
         LOG.warning(text, quoted(machine.run), machine.ending.reason)
 

@@ -92,6 +92,7 @@ class Reaction:
         cancelled: The positions of earlier entries that the program no longer waits for.
         received: For the position of each wait that has got a signal, the number of that event.
         patches: The names for which `free_patched` has first answered True.
+        seeds: For the draws directly before a position, the seed that a restart has given them.
         has_ended: Whether the program has ended.
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
@@ -101,6 +102,7 @@ class Reaction:
     cancelled: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
+    seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
 
@@ -111,6 +113,7 @@ class Reaction:
             "cancelled": self.cancelled,
             "received": self.received,
             "patches": self.patches,
+            "seeds": self.seeds,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
         }
@@ -127,6 +130,7 @@ class Reaction:
                 list(parts.get("cancelled", ())),
                 dict(parts.get("received", ())),
                 list(parts.get("patches", ())),
+                dict(parts.get("seeds", ())),
                 bool(parts.get("has_ended")),
                 bool(parts.get("was_ignored")),
             )

@@ -18,6 +18,7 @@ from effactor.actors._virtual import ROOT, Address
 from effactor.errors import (
     HandlerFailed,
     MailboxFull,
+    RunSuspended,
     StoreFailed,
     Undecodable,
     Unencodable,
@@ -30,6 +31,7 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
+from effactor_interpreters.durable.restarts import causes_of
 from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -93,7 +95,7 @@ class Performer:
         self._unstorable: dict[str, str] = {}
 
     async def perform(self, step: Step) -> StepOutcome:
-        """Perform a step. It is cancelled if the system closes meanwhile.
+        """Perform a step. It is cancelled if the system closes, or suspends a run that it awaits.
 
         Raises:
             StoreFailed: If a persistent actor could not store; the step is to be performed again.
@@ -128,6 +130,8 @@ class Performer:
 
     def _raise_if_no_outcome(self, step: Step, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
+        if any(isinstance(each, RunSuspended) for each in causes_of(error)):
+            raise asyncio.CancelledError  # it has waited for another run, and the process leaves
         if self._lacks_actor_class(step.operation):
             raise StepStuck(str(error))
         cause = error.cause if isinstance(error, HandlerFailed) else None

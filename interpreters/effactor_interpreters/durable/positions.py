@@ -21,6 +21,7 @@ from effactor_interpreters.fibers.branches import Branches
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.errors import Timeout
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import Entry, EntryKind
     from effactor_interpreters.runtime.world import Timer
@@ -50,6 +51,9 @@ class BranchOwner(Protocol):
 
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
+
+    def timed_out(self, error: Timeout, timer: Timer) -> None:
+        """Learn of the error of a timeout that has fired."""
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that a fork was interrupted before its first turn."""
@@ -122,6 +126,10 @@ class NumberedBranch:
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
         self._owner.raised(error)
+
+    def timed_out(self, error: Timeout, timer: Timer) -> None:
+        """Learn of the error of a timeout that has fired."""
+        self._owner.timed_out(error, timer)
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that this fork was interrupted before its first turn."""

@@ -72,7 +72,7 @@ class Recorder:
         """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
         self._event = event
         self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
-        self.found = Reaction()
+        self.found = Reaction(seeds=self.stored.seeds)
 
     def forget_journal(self) -> None:
         """Free the memory of the journal after the replay: a run may wait for weeks."""

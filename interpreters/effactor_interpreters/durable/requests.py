@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Reversible
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from hashlib import blake2b
@@ -30,13 +31,15 @@ from effactor_interpreters.durable.events import (
     Wait,
 )
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.steps import STEPS, Step, shown_arguments
+from effactor_interpreters.durable.steps import STEPS, Step, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
 from effactor_interpreters.runtime.system.operations import log_line
+from effactor_interpreters.storage.values import is_same_digest
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.errors import Timeout
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind
@@ -44,6 +47,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.recorder import Recorder
     from effactor_interpreters.fibers.carrying import Carrier
     from effactor_interpreters.fibers.stepping import Request
+    from effactor_interpreters.runtime.world import Timer
     from effactor_interpreters.storage.values import Values
 
 _INSTEAD: Final = (
@@ -89,6 +93,9 @@ class RequestOwner(Protocol):
 
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
+
+    def timed_out(self, error: Timeout, number: int) -> None:
+        """Learn of the error of the timeout that has fired at the event of this number."""
 
 
 @final
@@ -172,7 +179,24 @@ class Requests:
     def settle(self, position: str, outcome: Exit[Any, Any]) -> None:
         """Let the program continue with the outcome of an open step."""
         self._new_steps.pop(position, None)
-        self._open.pop(position).request.settle(outcome)
+        request, entry = self._open.pop(position)
+        if not self._run.is_quiet():
+            self._report_changed_arguments(request.operation, entry)
+        request.settle(outcome)
+
+    def _report_changed_arguments(self, operation: Any, entry: Entry) -> None:
+        """Log a change that a replay will not see. The effect has happened, so nothing stops."""
+        arguments = STEPS[class_of(operation)](operation, self._values).arguments
+        if is_immutable(arguments):
+            return
+        with suppress(Unencodable):
+            if is_same_digest(entry.digest, self._values.strict_digest(arguments)):
+                return
+        text = (
+            "the arguments of `%s` have changed during that step of the run %s; a replay does not "
+            "see such a change, and may act differently; return the new value, or change a copy"
+        )
+        LOG.error(text, entry.text, quoted(self._run.run))
 
     def add_signal(self, signal: Event) -> None:
         """Give a signal to the wait that has waited longest, or keep it for the next one."""
@@ -229,11 +253,8 @@ class Requests:
             request.die(NoInterpreter(request.describe(), "a durable run", _INSTEAD))
 
     def _draw(self, branch: NumberedBranch, mark: str) -> int:
-        return int.from_bytes(self.digest_of_seed(branch.take_marked(mark)))
-
-    def digest_of_seed(self, purpose: str) -> bytes:
-        """Return 16 bytes that depend only on the seed and the *purpose*."""
-        return blake2b(f"{self.draw_seed}/{purpose}".encode(), digest_size=16).digest()
+        seed = self._recorder.stored.seeds.get(branch.next_position, self.draw_seed)
+        return int.from_bytes(derived(seed, branch.take_marked(mark)))
 
     def _numbered(self, branch: NumberedBranch, kind: EntryKind, name: str, **more: Any) -> Entry:
         """Make the entry for the next position of a branch."""
@@ -342,11 +363,20 @@ class Requests:
         """Learn that the program's own code has raised an exception."""
         self._run.raised(error)
 
+    def timed_out(self, error: Timeout, timer: Timer) -> None:
+        """Learn of the error of a timeout that has fired."""
+        self._run.timed_out(error, cast("RunTimer", timer).fired_at)
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Warn of a fork that was interrupted before its first turn."""
         if not self._run.is_quiet():
             text = "the run %s has interrupted the fork %s before it started; join it first"
             LOG.warning(text, quoted(self._run.run), name_of(program))
+
+
+def derived(seed: str, purpose: str) -> bytes:
+    """Return 16 bytes that depend only on a seed and their *purpose*."""
+    return blake2b(f"{seed}/{purpose}".encode(), digest_size=16).digest()
 
 
 def _reads_known_items(wait: Any) -> bool:

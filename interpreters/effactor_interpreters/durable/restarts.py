@@ -4,14 +4,15 @@ A restart keeps the events before the cut, and adds a `restart` event with a new
 
 Invariants:
 
-* A step that succeeded before the cut is never performed again, nor is one that had begun before
-  the cut and succeeded after it: its outcome is delivered again, as later signals are.
-* The failed step is forgotten, so mended code may change it, and it gets a new key. With its old
-  key, a provider would repeat its old failure.
-* A step whose effect is unknown keeps its key: one that was in flight at the cut, and an ask that
-  has timed out or was lost.
-* A cut never passes a step that began after the failure, unless the operator names the cut. After a
-  refund, the run would ship an unpaid order.
+* A step whose outcome lies before the cut is never performed again.
+* A step whose outcome is cut off is forgotten, so mended code may change it, and it gets a new key.
+  With its old key, a provider would repeat its old failure, or skip a charge that was refunded. If
+  it had succeeded, the draws directly before it are new, too: one may be its id.
+* A step whose effect is unknown keeps its key: one that was cancelled, and an ask that has timed
+  out or was lost.
+* Without `at`, no step that has succeeded is performed again. The outcome of a sibling that was in
+  flight at the failure is delivered again, as later signals are. If a step has begun after the
+  failure, the restart is refused: after a refund, the run would ship an unpaid order.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._quoting import quoted
-from effactor.errors import Failed, HandlerFailed, Timeout
+from effactor.errors import Failed, HandlerFailed
 from effactor_interpreters.durable.events import (
     SUCCEEDED,
     UNANSWERED,
@@ -34,6 +35,7 @@ from effactor_interpreters.fibers.signals import Interruption
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from effactor.errors import Timeout
     from effactor_interpreters.durable.events import Entry
 
 _REMEMBERED: Final = 100  # errors; a run that retries for weeks must not keep them all
@@ -60,24 +62,22 @@ class FailureOrigins:
     def step_failed(self, error: object, number: int) -> None:
         """Note the error of a step, with the number of its event."""
         self._last_failed_event = number
-        for each in _chain(error):
+        for each in causes_of(error):
             self._origins.pop(id(each), None)  # equal constants are one object
             self._remember(each, FailurePoint(number, is_in_body=False))
 
-    def timeout_fired(self, number: int) -> None:
-        """Note the number of the event of a timeout."""
-        self._last_failed_event = number
+    def timed_out(self, error: Timeout, number: int) -> None:
+        """Note the error of a timeout, with the number of the event at which that has fired."""
+        self._last_failed_event = max(number, self._last_failed_event or 0)
+        self._remember(error, FailurePoint(number, is_in_body=False))
 
     def body_raised(self, error: BaseException, number: int) -> bool:
         """Note an exception in the program's own code; return whether it is a new one."""
-        if id(error) in self._origins:
+        if id(error) in self._origins or isinstance(error, Interruption):
             return False
-        failed_event = self._last_failed_event
-        if failed_event is not None and (failed_event == number or isinstance(error, Timeout)):
-            self._remember(error, FailurePoint(failed_event, is_in_body=False))
-        else:
-            self._remember(error, FailurePoint(number, is_in_body=True))
-        return not isinstance(error, Timeout | Interruption)
+        # In the reaction to a failure, it stands for that failure.
+        self._remember(error, FailurePoint(number, is_in_body=number != self._last_failed_event))
+        return True
 
     def _remember(self, error: object, point: FailurePoint) -> None:
         self._origins[id(error)] = _Origin(error, point)
@@ -86,19 +86,19 @@ class FailureOrigins:
 
     def point_of(self, error: object, last_event: int) -> FailurePoint:
         """Say where the error with which the run has ended has come from."""
-        origins = [self._origins.get(id(each)) for each in _chain(error)]
+        origins = [self._origins.get(id(each)) for each in causes_of(error)]
         for origin in origins:
             if origin is not None and not origin.point.is_in_body:
                 return origin.point
         if (first_raised := origins[-1]) is not None:
             return first_raised.point
-        # A timeout, or a failure that the program has made, perhaps from that of a step.
+        # A failure that the program has made, perhaps from that of a step.
         if self._last_failed_event is not None:
             return FailurePoint(self._last_failed_event, is_in_body=False)
         return FailurePoint(last_event, is_in_body=True)
 
 
-def _chain(error: object) -> Iterator[object]:
+def causes_of(error: object) -> Iterator[object]:
     """Yield an error, and then each that has led to it."""
     for _ in range(_LONGEST_CHAIN):
         yield error
@@ -119,19 +119,19 @@ class RestartPlan(NamedTuple):
 
     Attributes:
         cut: The number of the first event that is removed.
-        reopened: An earlier event that replaces the one of its number; or None.
+        reopened: Earlier events, which replace those of their numbers.
         added: The events that take the place of those from the cut on.
     """
 
     cut: int
-    reopened: Event | None
+    reopened: list[Event]
     added: list[Event]
 
     def applied_to(self, events: Sequence[Event]) -> list[Event]:
         """Return the new journal."""
         kept = list(events[: self.cut])
-        if self.reopened is not None:
-            kept[self.reopened.number] = self.reopened
+        for event in self.reopened:
+            kept[event.number] = event
         return kept + self.added
 
 
@@ -152,65 +152,55 @@ def plan_restart(
             the failure.
     """
     end = events[-1]
-    failure = FailurePoint(*json.loads(end.detail))
-    failure_cut = failure.number + 1 if failure.is_in_body else failure.number
-    cut = failure_cut if at is None else at
-    if not 1 <= cut <= end.number:
+    if at is not None and not 1 <= at <= end.number:
         raise ValueError(
             f"restart: at must be the number of an event of the run {quoted(run)}, from 1 to "
             f"{end.number}, got {at}; its last steps are {_numbered(events)}"
         )
+    reactions = [Reaction.loads(event.reaction) for event in events]
     # Only unread signals follow the event at which the program has ended.
-    last = next(event for event in reversed(events) if Reaction.loads(event.reaction).has_ended)
-    after_last = last.number + 1
-    cut = min(cut, after_last)
-    reopened: Event | None
-    if cut == after_last or (cut == failure_cut and failure.is_in_body):
-        reopened = events[cut - 1]._replace(reaction=Reaction().dumps(), is_settled=False)
-        passed = _steps_begun(events[cut - 1 :])
-    else:
-        reopened = _without_the_step_of(events[cut], events[:cut])
-        passed = _steps_begun(events[cut:])
+    after_last = max(number for number, each in enumerate(reactions) if each.has_ended) + 1
+    failure = FailurePoint(*json.loads(end.detail))
+    failure_cut = failure.number + 1 if failure.is_in_body else failure.number
+    cut = failure_cut if at is None else min(at, after_last)
+
+    # If the program itself has failed, all that it did in that reaction is cut off, too.
+    cuts_reaction = cut == after_last or (cut == failure_cut and failure.is_in_body)
+    passed = _steps_in(reactions[cut - 1 if cuts_reaction else cut :])
     if passed and at is None:
-        raise ValueError(_refusal(run, passed, events[:cut]))
+        raise ValueError(_refusal(run, passed, events, cut))
+    kept = reactions[:cut]
+    reopened = {cut - 1} if cuts_reaction else set[int]()
+    if cuts_reaction:
+        kept[-1] = Reaction(seeds=kept[-1].seeds)
 
     what = f"restart after {end.what}"
     if passed:
         what += f", and after {_listed(passed)}"
-    restart = Event(cut, now, "restart", what=what, body=end.body, detail=seed)
-    kept = RestartPlan(cut, reopened, []).applied_to(events)
-    added = [restart]
-    for event in _delivered_again(kept, events[cut:]):
-        number = cut + len(added)
-        added.append(
-            Event(number, now, event.kind, event.key, event.what, event.body, event.detail)
-        )
-    return RestartPlan(cut, reopened, added)
+    added = [Event(cut, now, "restart", what=what, body=end.body, detail=seed)]
+    begun_at = {position: n for n, reaction in enumerate(kept) for position in reaction.begun}
+    for event in events[cut:]:
+        is_outcome = event.kind == "step" and event.key in begun_at
+        has_succeeded = is_outcome and event.detail == SUCCEEDED
+        if event.kind == "signal" or (has_succeeded and at is None):
+            again = event._replace(number=cut + len(added), at=now, reaction="{}", is_settled=False)
+            added.append(again)
+        elif is_outcome and event.detail != UNANSWERED:
+            number = begun_at[event.key]
+            reopened.add(number)
+            del kept[number].begun[event.key]
+            if has_succeeded:
+                kept[number].seeds[event.key] = seed
+    replacements = [
+        events[number]._replace(reaction=kept[number].dumps(), is_settled=False)
+        for number in sorted(reopened)
+    ]
+    return RestartPlan(cut, replacements, added)
 
 
-def _steps_begun(events: Sequence[Event]) -> list[Entry]:
-    reactions = (Reaction.loads(event.reaction) for event in events)
+def _steps_in(reactions: Sequence[Reaction]) -> list[Entry]:
     entries = (entry for reaction in reactions for entry in reaction.begun.values())
     return [entry for entry in entries if entry.kind == "step"]
-
-
-def _without_the_step_of(removed: Event, kept: Sequence[Event]) -> Event | None:
-    """Return the event that began the step of this outcome, without it; None if it stays."""
-    if removed.kind != "step" or removed.detail == UNANSWERED:
-        return None
-    for event in reversed(kept):
-        reaction = Reaction.loads(event.reaction)
-        if reaction.begun.pop(removed.key, None) is not None:
-            return event._replace(reaction=reaction.dumps(), is_settled=False)
-    return None
-
-
-def _delivered_again(kept: Sequence[Event], removed: Sequence[Event]) -> Iterator[Event]:
-    still_begun = {entry.position for entry in _steps_begun(kept)}
-    for event in removed:
-        has_succeeded = event.kind == "step" and event.detail == SUCCEEDED
-        if event.kind == "signal" or (has_succeeded and event.key in still_begun):
-            yield event
 
 
 def _listed(steps: list[Entry]) -> str:
@@ -223,13 +213,13 @@ def _listed(steps: list[Entry]) -> str:
 def _numbered(events: Sequence[Event]) -> str:
     """List the last steps with their numbers: on Temporal, no command shows them."""
     steps = [event for event in events if event.kind == "step"][-_NUMBERED:]
-    return ", ".join(f"`{event.what}` (at={event.number})" for event in steps) or "none"
+    return ", ".join(f"{it.detail} `{it.what}` (at={it.number})" for it in steps) or "none"
 
 
-def _refusal(run: str, passed: list[Entry], kept: Sequence[Event]) -> str:
+def _refusal(run: str, passed: list[Entry], events: Sequence[Event], cut: int) -> str:
     return (
-        f"restart: after its failure, the run {quoted(run)} has performed {_listed(passed)}, which "
-        "may have undone earlier steps; to perform those again, pass at= with the number of the "
-        f"first of them; to continue all the same, pass at={len(kept)}; the last steps before "
-        f"the failure are {_numbered(kept)}"
+        f"restart: the run {quoted(run)} has failed at event {cut}, and has then performed "
+        f"{_listed(passed)}, which may have undone earlier steps; choose the place with at=: each "
+        "step from that number on is performed again with a new key, also one that has succeeded, "
+        f"and at={events[-1].number} repeats none; its last steps are {_numbered(events)}"
     )

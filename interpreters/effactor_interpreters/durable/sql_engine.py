@@ -206,7 +206,7 @@ class SqlEngine:
 
     async def start(self, run: str, call: ProgramCall) -> StartedRun:
         """Start a run, unless this id has one."""
-        if not self._is_driving:
+        if not self._is_owner:  # while it suspends its runs, the next owner gets a new one
             raise not_open("start")
         context = self._context.copy()
         for variable, value in self._environment.system.carrier.capture().items():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from functools import lru_cache, partial
-from types import FunctionType
+from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._quoting import class_of, quoted
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 _ARGUMENTS_WIDTH: Final = 2000  # characters that the arguments of a step have for readers
 _SHOWN_ARGUMENTS: Final = 20
+_ATOMS: Final = frozenset({str, bytes, int, float, bool, NoneType})
 
 
 class Step(NamedTuple):
@@ -150,6 +151,11 @@ STEPS: Final[dict[type[Any], Callable[[Any, Values], Identity]]] = {
     Join: lambda it, _: Identity(f"join {it.ref.path}", None),
 }
 """For each class of operation that is a step, the function that identifies one."""
+
+
+def is_immutable(arguments: Any) -> bool:
+    """Tell quickly whether arguments are of the commonest kinds that no step can change."""
+    return class_of(arguments) is tuple and all(class_of(each) in _ATOMS for each in arguments)
 
 
 def shown_arguments(operation: Any) -> dict[str, str]:

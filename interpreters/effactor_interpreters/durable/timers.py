@@ -33,6 +33,7 @@ class RunTimer:
         is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
         fire: Lets the program continue.
         timers: The timers of its run.
+        fired_at: The number of its event, once it has fired.
     """
 
     key: str
@@ -42,6 +43,7 @@ class RunTimer:
     is_timeout: bool
     fire: Callable[[], None]
     timers: RunTimers
+    fired_at: int = 0
 
     @property
     def text(self) -> str:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.errors import Timeout
     from effactor.programs._program import Program
     from effactor_interpreters.runtime.world import Timer
 
@@ -32,6 +33,9 @@ class Branch(Protocol):
 
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
+
+    def timed_out(self, error: Timeout, timer: Timer) -> None:
+        """Learn of the error of a timeout that has fired."""
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that this fork was interrupted before its first turn."""

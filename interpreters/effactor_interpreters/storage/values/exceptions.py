@@ -101,10 +101,9 @@ class ExceptionWriter:
             self._argument_indices.clear()
             return
         # The constructor of a dataclass also puts its fields into `args`.
-        hidden_fields = [field.name for field in self._layout.fields.values() if field.is_hidden]
-        hidden = {id(getattr(error, name, NO_DEFAULT)) for name in hidden_fields}
+        is_hidden = any(field.is_hidden for field in self._layout.fields.values())
         self._state["!args"] = [
-            self._part(each, f"args[{index}]", is_hidden=id(each) in hidden)
+            self._part(each, f"args[{index}]", is_hidden=is_hidden)
             for index, each in enumerate(error.args)
         ]
 

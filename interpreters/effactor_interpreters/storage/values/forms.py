@@ -136,8 +136,10 @@ def _string(text: str) -> str:
 def _simplify_clock(value: datetime | time) -> object:
     """Return ISO text if that is exact; else that of the local time, the zone and the fold."""
     zone = value.tzinfo
-    if zone is not None and type(zone).__name__ == "TzInfo":  # the offsets that pydantic parses
-        zone = timezone(zone.utcoffset(None) or timedelta())
+    # A fixed offset of another library, such as those that pydantic and dateutil parse.
+    is_foreign = zone is not None and not isinstance(zone, timezone | ZoneInfo)
+    if zone is not None and is_foreign and (offset := zone.utcoffset(None)) is not None:
+        zone = timezone(offset)
     text = value.isoformat()
     if not value.fold and repr(value.fromisoformat(text).tzinfo) == repr(zone):
         return text

@@ -1,0 +1,45 @@
+"""Exceptions for the log. A traceback has their own texts, which may show what no text may."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from effactor._declared import declared_fields
+from effactor._quoting import class_of, error_text, text_of
+
+_DEEPEST: Final = 10
+
+
+def without_secrets(error: BaseException) -> BaseException:
+    """Return an exception; or, if it shows a hidden field or a shared object, a substitute.
+
+    The substitute has the same name and frames. Call this where shared objects are named.
+    """
+    return _substitute(error, _DEEPEST) if _shows_secret(error, _DEEPEST) else error
+
+
+def _parts(error: BaseException) -> list[BaseException]:
+    """List the other exceptions that the traceback of this one shows."""
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+    earlier = error.__cause__ or error.__context__
+    return [*members] if earlier is None else [earlier, *members]
+
+
+def _shows_secret(error: BaseException, depth: int) -> bool:
+    if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
+        return True
+    try:
+        if text_of(error) != str(error):
+            return True
+    except Exception:
+        return True
+    return depth > 0 and any(_shows_secret(part, depth - 1) for part in _parts(error))
+
+
+def _substitute(error: BaseException, depth: int) -> BaseException:
+    cls = class_of(error)
+    namesake: type[Exception] = type(cls.__name__, (Exception,), {"__module__": cls.__module__})
+    substitute = namesake(error_text(error).removeprefix(f"{cls.__name__}: "))
+    if depth > 0 and (parts := _parts(error)):
+        substitute.__cause__ = _substitute(parts[0], depth - 1)
+    return substitute.with_traceback(error.__traceback__)
