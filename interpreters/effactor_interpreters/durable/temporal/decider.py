@@ -218,9 +218,12 @@ class Decider:
         pending = await reader.pending_steps()
         for position in running:
             step = pending.get(position)
-            if step is None or _blocks(step, due):  # None: its outcome is on its way
-                return True
-            if waits_for_new_steps and _is_about_to_begin(step, now):
+            if step is None:
+                # Its outcome is on its way. In a busy run one always is, so only those count that
+                # can have come in time.
+                if waits_for_new_steps or ledger.in_flight[position].started_at <= due:
+                    return True
+            elif _blocks(step, due) or (waits_for_new_steps and _is_about_to_begin(step, now)):
                 return True
         return False
 

@@ -203,6 +203,7 @@ class RestartOrder(NamedTuple):
 class InFlight(NamedTuple):
     """A step that has an activity, until a decision has taken the news of its end."""
 
+    started_at: float
     size: int
     losses: int
     is_cancelled: bool = False
@@ -285,7 +286,7 @@ class Ledger:
         for position in decision.cancelled:
             self.in_flight[position] = self.in_flight[position]._replace(is_cancelled=True)
         for order in decision.started:
-            self.in_flight[order.position] = InFlight(order.size, order.losses)
+            self.in_flight[order.position] = InFlight(decision.at, order.size, order.losses)
         self.decisions += 1
         self.last = decision._replace(taken=[], events=[], started=[])
         if decision.again is not None:
