@@ -207,11 +207,15 @@ async def test_a_replay_that_begins_the_same_must_also_cancel_the_same_and_not_e
     assert stuck.value.stored.startswith(stored)
 
 
+def returning(name: str, _error: object) -> Program[str]:
+    return pure(name)
+
+
 def within(**timeouts: float) -> Program[Any, Any]:
     """Wait for ever inside of timeouts, the innermost first; return the name of one that fires."""
     wait: Program[Any, Any] = free_signal("never")
     for name, seconds in timeouts.items():
-        wait = wait.timeout(seconds).lash(lambda _, name=name: pure(name))
+        wait = wait.timeout(seconds).lash(partial(returning, name))
     return wait.tap(lambda _: REST)
 
 

@@ -65,7 +65,8 @@ def release(folder: Path, *edits: dict[str, str]) -> Path:
 
 def named_by_check(version: Path, database: Path) -> set[str]:
     options = ["--shared", "purchase:SHARED", "--actors", "purchase:ACTORS", "--json"]
-    command = [sys.executable, "-m", "effactor", "runs", "check", database, "purchase", *options]
+    check = ["runs", "check", str(database), "purchase", *options]
+    command = [sys.executable, "-m", "effactor", *check]
     done = subprocess.run(command, cwd=version, capture_output=True, text=True, check=False)
     return {run["id"] for run in json.loads(done.stdout)}
 

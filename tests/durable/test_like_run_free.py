@@ -283,7 +283,7 @@ async def test_a_program_that_is_kept_or_not_needed_is_no_discard() -> None:
         steps.extend(pay(cents) for cents in [4])
         refund = paying(-1)
         by_name = {"a": paying(5)}
-        by_name.setdefault("a", paying(6))
+        by_name.setdefault("a", paying(6))  # type: ignore[unused-awaitable]
         yield from gather(steps).on_interrupt(refund)
         return len(steps)
 

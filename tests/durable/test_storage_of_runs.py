@@ -299,7 +299,7 @@ def paying(gateway: Gateway, ending: str) -> Do[None, Any]:
     if ending == "step fails":
         yield from free_call(gateway.refuse)
     if ending == "refused":
-        yield from free_call(abs, [gateway, object()])  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        yield from free_call(len, [gateway, object()])
     raise ValueError(f"no use of {gateway}")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import Counter
 from dataclasses import dataclass, replace
 from itertools import count
@@ -116,7 +117,8 @@ class Outside:
                 return ",".join((yield from gather(branches, concurrency=node.concurrency)))
             case "fork":
                 fiber = yield from self._caught(parts[0], given).fork()
-                return (yield from self._caught(parts[1], given)) + (yield from fiber.join())
+                beside: str = yield from self._caught(parts[1], given)
+                return f"{beside}{(yield from fiber.join())}"
             case "saga":
                 try:
                     return (yield from _run(self, parts[0], given))
@@ -176,7 +178,7 @@ def racing_workflows() -> st.SearchStrategy[Node]:
 
     def untied(node: Node, numbers: Iterator[int]) -> Node:
         def jitter() -> float:
-            return (next(numbers) ** 0.5 * 0.731) % 1
+            return (math.sqrt(next(numbers)) * 0.731) % 1
 
         parts = tuple(untied(part, numbers) for part in node.parts)
         if node.kind in {"gather", "fork", "race"}:
