@@ -467,6 +467,10 @@ class Quote(Effect[str]):
     pass
 
 
+async def quote_slowly(_: Quote) -> str:
+    return await slow("tea", 5)
+
+
 @simulated
 async def test_a_deployment_that_lacks_the_handler_of_an_open_effect_performs_nothing() -> None:
     calls: list[None] = []
@@ -476,7 +480,7 @@ async def test_a_deployment_that_lacks_the_handler_of_an_open_effect_performs_no
         await asyncio.sleep(5)
 
     body = zip_(perform(Quote()), free_call(sibling))
-    handlers = {Quote: lambda _: slow("tea", 5)}
+    handlers = {Quote: quote_slowly}
     await life(body, 1, handlers=handlers)
     async with outsider(as_main(body)) as durable:
         assert "handlers=" in (await durable.check())["r"].reason

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -123,8 +124,8 @@ async def now_after_a_second(system: ActorSystem) -> None:
 @pytest.mark.parametrize(
     ("end", "seconds"),
     [
-        (lambda system: system.shutdown("now"), 0),
-        (lambda system: system.shutdown(timeout=4), 2),
+        (partial(ActorSystem.shutdown, mode="now"), 0),
+        (partial(ActorSystem.shutdown, timeout=4), 2),
         (now_after_a_second, 1),
     ],
 )

@@ -219,7 +219,7 @@ def unused_variable() -> Program[None]:
 
 
 def conditional() -> Program[None]:
-    paying(1) if not CHARGES else pure(None)  # type: ignore[unused-awaitable]  # pyright: ignore[reportUnusedExpression]
+    paying(1) if not CHARGES else pure(None)  # type: ignore[unused-awaitable]
     return pure(None)
 
 

@@ -130,7 +130,7 @@ async def test_a_persistent_actor_changes_once_for_a_step_that_is_repeated(send:
 
 
 class Keys(Actor[str]):
-    def on_receive(self, _: str) -> str:
+    def on_receive(self, message: str) -> str:
         return step_key()
 
 

@@ -29,6 +29,8 @@ from effactor.schedules import recurs, spaced
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from effactor.programs import Exit
+
 NEVER = 1e7  # seconds that no workflow takes
 SIGNAL = "go"
 
@@ -83,7 +85,7 @@ class Outside:
         return self._caught(node, "")
 
     def _caught(self, node: Node, given: str) -> Program[str, Any]:
-        def text(outcome: Any) -> str:
+        def text(outcome: Exit[str, Any]) -> str:
             return outcome.value if isinstance(outcome, Succeeded) else type(outcome).__name__
 
         return _run(self, node, given).exit().map(text)

@@ -21,8 +21,8 @@ from payments import Declined, Payments, request_id
 from purchase import Name, Order, buy
 from seats import Claim, Hold, Look, Seat, Taken
 
-STATUS: dict[type[Exception], int] = {Declined: 402, Taken: 409}
-STATUS |= dict.fromkeys([AskFailed, RunStuck, RunSuspended, StoreFailed], 503)
+UNAVAILABLE = (AskFailed, RunStuck, RunSuspended, StoreFailed)
+STATUS = {Declined: 402, Taken: 409, **dict.fromkeys(UNAVAILABLE, 503)}
 TLS = httpx.create_ssl_context()
 
 

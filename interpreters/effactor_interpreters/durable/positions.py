@@ -15,6 +15,7 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
+from effactor._quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
 from effactor_interpreters.fibers.branches import Branches
 
@@ -94,18 +95,9 @@ class NumberedBranch:
 
     def take_call(self) -> object | None:
         """Return, once, the call that this branch is: what tells it from an equal sibling."""
-        program: Any = self._program
+        program = self._program
         self._program = None
-        while program is not None:
-            if type(program) is Block:
-                block: Any = program
-                return [block.function.function.__name__, block.args, block.kwargs]
-            source = getattr(program, "source", None)
-            if type(program) is FlatMap and isinstance(source, Pure):  # as `traverse` makes them
-                item: Any = source
-                return [item.value]
-            program = source
-        return None
+        return None if program is None else _call_in(program)
 
     # ------------------------------------------------------------ what the engine reports
 
@@ -142,3 +134,14 @@ def _child(
     if len(parent) > _LONGEST_PATH:
         parent = blake2b(parent.encode(), digest_size=10).hexdigest()
     return NumberedBranch(owner, f"{parent}.{index}.", program)
+
+
+def _call_in(program: Any) -> object | None:
+    """Find the do-block, or the item of a `traverse`, with which a program begins."""
+    while program is not None:
+        if class_of(program) is Block:
+            return [program.function.function.__name__, program.args, program.kwargs]
+        if class_of(program) is FlatMap and class_of(program.source) is Pure:
+            return [program.source.value]
+        program = getattr(program, "source", None)
+    return None

@@ -244,7 +244,7 @@ class Requests:
             if not self._run.is_quiet():
                 log_line(operation, self._run)
             request.answer()
-        elif kind is sources.Open and isinstance(operation.source.origin, Reversible):
+        elif kind is sources.Open and issubclass(class_of(operation.source.origin), Reversible):
             # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
             request.answer(sources.Known(operation.source.origin))
         elif kind is sources.Wait and _reads_known_items(operation):

@@ -214,9 +214,11 @@ class Shutdown:
         """Begin, or go on more urgently than so far; the earliest deadline counts."""
         if self.phase is Phase.RUNNING and self._system.durables and mode != "now":
             self.phase = Phase.SUSPENDING
+            loop: asyncio.AbstractEventLoop = self._system.loop
             work = self._suspend_durable_runs(timeout)
-            self._suspending = self._system.loop.create_task(work, context=Context())
-            self._suspending.add_done_callback(self._end_suspending)
+            task = loop.create_task(work, context=Context())
+            self._suspending = task  # the loop keeps only a weak reference
+            task.add_done_callback(self._end_suspending)
         if self.phase is not Phase.SUSPENDING:
             self._shut_down(mode, timeout)
             return
