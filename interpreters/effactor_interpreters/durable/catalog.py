@@ -179,7 +179,7 @@ class Catalog:
                 yield _Mention(cell.cell_contents, None)
             except ValueError:  # the variable has no value yet
                 continue
-        module = _importable(function.__globals__["__name__"])
+        module = _importable(function.__globals__.get("__name__", ""))
         for read in global_reads(function.__code__):
             yield from _resolved(read, module, function.__globals__)
 

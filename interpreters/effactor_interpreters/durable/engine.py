@@ -147,7 +147,7 @@ class Engine(Protocol):
         """Count the runs in each state."""
         ...
 
-    async def check(self, *, checks_actors: bool) -> dict[str, RunStuck]:
+    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
         """Do `check_run` with each unfinished run; return the errors by id."""
         ...
 
@@ -162,7 +162,7 @@ def check_run(
     journal: Sequence[Event],
     signals: Sequence[str],
     *,
-    checks_actors: bool,
+    checks_steps: bool,
 ) -> Iterator[None]:
     """Replay a run, and perform nothing. It yields as `Machine.replay` does.
 
@@ -171,7 +171,7 @@ def check_run(
         environment: The code.
         journal: Its events.
         signals: The encoded values of signals that have not reached the journal yet.
-        checks_actors: Whether *environment* has all classes of actors, and all handlers.
+        checks_steps: Whether *environment* has all classes of actors, and all handlers.
 
     Raises:
         RunStuck: If this code cannot replay it, read one of its signals, or perform an open step.
@@ -181,7 +181,7 @@ def check_run(
         yield from machine.replay()
         for body in [*(it.body for it in machine.unread() if it.kind == "signal"), *signals]:
             environment.programs.values.loads(body)
-        if checks_actors:
+        if checks_steps:
             check_open_steps(machine, environment.performer)
     except Undecodable as error:
         raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None

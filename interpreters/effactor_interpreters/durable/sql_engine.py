@@ -286,24 +286,24 @@ class SqlEngine:
         """Count the runs in each state."""
         return await self.journal.counts()
 
-    async def check(self, *, checks_actors: bool) -> dict[str, RunStuck]:
+    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
         """Replay the unfinished runs; return the errors by id."""
         stuck: dict[str, RunStuck] = {}
         for run in await self.journal.unfinished():
             try:
-                await self._check(run.id, checks_actors=checks_actors)
+                await self._check(run.id, checks_steps=checks_steps)
             except RunStuck as error:
                 stuck[run.id] = error
             except LookupError:
                 continue  # it has ended, and was pruned
         return stuck
 
-    async def _check(self, run: str, *, checks_actors: bool) -> None:
+    async def _check(self, run: str, *, checks_steps: bool) -> None:
         # The inbox first: a signal that the owner takes meanwhile is then among the events.
         signals = [item.body for item in await self.journal.inbox(run) if item.kind == "signal"]
         events = (await self.journal.events(run)).events
         if not events or events[-1].kind != "end":
-            slices = check_run(run, self._environment, events, signals, checks_actors=checks_actors)
+            slices = check_run(run, self._environment, events, signals, checks_steps=checks_steps)
             await take_turns(slices, asyncio.Lock())
 
     async def prune(self, seconds: float, store: Store | None) -> int:

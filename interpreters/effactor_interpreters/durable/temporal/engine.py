@@ -69,7 +69,9 @@ _LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists 
 class TemporalEngine:
     """The `Engine` on Temporal."""
 
-    default_store: Final = None
+    @property
+    def default_store(self) -> None:
+        """Temporal stores no actors."""
 
     def __init__(self, environment: Environment, where: str | Client, queue: str | None) -> None:
         self._environment = environment
@@ -348,24 +350,24 @@ class TemporalEngine:
             found[_STATES.get(status, "failed")] += group.count
         return found
 
-    async def check(self, *, checks_actors: bool) -> dict[str, RunStuck]:
+    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
         """Replay the unfinished runs; return the errors by id."""
         stuck: dict[str, RunStuck] = {}
         for each in await self._list(_RUNNING):
             try:
-                await self._check(each.id, checks_actors=checks_actors)
+                await self._check(each.id, checks_steps=checks_steps)
             except RunStuck as error:
                 stuck[each.id] = error
             except LookupError:
                 continue  # it has ended, and was deleted
         return stuck
 
-    async def _check(self, run: str, *, checks_actors: bool) -> None:
+    async def _check(self, run: str, *, checks_steps: bool) -> None:
         reader = await WorkflowReader.of(self._connection, run)
         if _state_of(reader.description) != "running":
             return
         journal = _journal_with_news(await _checked_ledger(reader), time.time())
-        slices = check_run(run, self._environment, journal, [], checks_actors=checks_actors)
+        slices = check_run(run, self._environment, journal, [], checks_steps=checks_steps)
         await take_turns(slices, asyncio.Lock())
 
     async def prune(self, seconds: float, store: Store | None) -> int:
