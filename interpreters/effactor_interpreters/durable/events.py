@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
+from effactor_interpreters.storage.values import from_json
+
 EventKind = Literal[
     "start", "step", "timer", "timeout", "signal", "set aside", "cancel", "restart", "end"
 ]
@@ -123,17 +125,9 @@ class Reaction:
     def loads(cls, text: str) -> Self:
         """Decode it; raise `ValueError` if the text is damaged."""
         try:
-            parts = json.loads(text)
-            entries = [Entry(**each) for each in parts.get("begun", ())]
-            return cls(
-                {entry.position: entry for entry in entries},
-                list(parts.get("cancelled", ())),
-                dict(parts.get("received", ())),
-                list(parts.get("patches", ())),
-                dict(parts.get("seeds", ())),
-                bool(parts.get("has_ended")),
-                bool(parts.get("was_ignored")),
-            )
+            parts = from_json(text)
+            entries = [Entry(**each) for each in parts.pop("begun", ())]
+            return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
 

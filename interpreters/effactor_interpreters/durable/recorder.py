@@ -79,6 +79,7 @@ class Recorder:
         for name in self._stored_patches:
             self._patches.setdefault(name, True)
         self._journal = ()
+        self.stored = self.found = _NO_REACTION
         vars(self).pop("_branch_starts", None)
 
     # ------------------------------------------------------------ what the program does

@@ -256,11 +256,13 @@ class Requests:
         seed = self._recorder.stored.seeds.get(branch.next_position, self.draw_seed)
         return int.from_bytes(derived(seed, branch.take_marked(mark)))
 
-    def _numbered(self, branch: NumberedBranch, kind: EntryKind, name: str, **more: Any) -> Entry:
+    def _numbered(
+        self, branch: NumberedBranch, kind: EntryKind, name: str, digest: str = "", text: str = ""
+    ) -> Entry:
         """Make the entry for the next position of a branch."""
         call = branch.take_call()
-        digest = "" if call is None else self._values.digest(call)
-        return Entry(branch.take_position(), kind, name, branch=digest, **more)
+        call_digest = "" if call is None else self._values.digest(call)
+        return Entry(branch.take_position(), kind, name, digest, text, None, call_digest)
 
     def _begin_step(self, request: Request, branch: NumberedBranch) -> None:
         operation = request.operation
@@ -346,8 +348,8 @@ class Requests:
         self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
     ) -> Entry:
         """Begin a group or a fork."""
-        entry = self._numbered(branch, kind, name, text=name, concurrency=concurrency)
-        return self._recorder.begin(entry)
+        entry = self._numbered(branch, kind, name, text=name)
+        return self._recorder.begin(entry._replace(concurrency=concurrency))
 
     def begin_timeout(
         self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]

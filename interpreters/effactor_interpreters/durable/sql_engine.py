@@ -177,10 +177,12 @@ class SqlEngine:
 
     async def _resume_alone(self, turn: asyncio.Lock, driver: Driver) -> str:
         """Resume a run that may have killed its process alone, so that no other is blamed."""
+        is_harmless = asyncio.Event()
+        driver.on_harmless = is_harmless.set
 
         async def release() -> None:
             with suppress(TimeoutError):
-                await asyncio.wait_for(driver.is_harmless.wait(), _SUSPECT_TURN)
+                await asyncio.wait_for(is_harmless.wait(), _SUSPECT_TURN)
             turn.release()
 
         await turn.acquire()

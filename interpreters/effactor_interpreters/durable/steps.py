@@ -97,7 +97,7 @@ def _bound(invocation: _Invocation) -> inspect.BoundArguments | None:
         return None
 
 
-def _identify_invocation(invocation: _Invocation, values: Values) -> Identity:
+def _identify_invocation(verb: str, invocation: _Invocation, values: Values) -> Identity:
     function, args, kwargs = invocation
     if kwargs and (bound := _bound(invocation)) is not None:
         # As positions, so that neither the spelling nor the name of a parameter counts.
@@ -105,18 +105,18 @@ def _identify_invocation(invocation: _Invocation, values: Values) -> Identity:
         kwargs = bound.kwargs
     arguments = [args, kwargs] if kwargs else args
     if (shared_as := values.shared_name(function)) is not None:
-        return Identity(shared_as, arguments)
+        return Identity(f"{verb} {shared_as}", arguments)
     name = getattr(function, "__name__", None)
     if not isinstance(name, str) or name == "<lambda>":
         # No name says what it does. So it must be a value, or the digest refuses it.
-        return Identity(class_of(function).__name__, [arguments, function])
-    owner = values.shared_name(getattr(function, "__self__", function))
-    return Identity(name if owner is None else f"{owner}.{name}", arguments)
+        return Identity(f"{verb} {class_of(function).__name__}", [arguments, function])
+    if (owner := values.shared_name(getattr(function, "__self__", function))) is not None:
+        name = f"{owner}.{name}"
+    return Identity(f"{verb} {name}", arguments)
 
 
 def _identify_call(call: Call[Any], values: Values) -> Identity:
-    called = _identify_invocation(_unwrapped(call.function, call.args, call.kwargs), values)
-    return Identity(f"call {called.name}", called.arguments)
+    return _identify_invocation("call", _unwrapped(call.function, call.args, call.kwargs), values)
 
 
 def _message_and_id(send: Ask[Any, Any] | Tell | AskEphemeral[Any, Any]) -> object:
@@ -130,8 +130,8 @@ def _identify_send(send: Ask[Any, Any] | Tell, values: Values) -> Identity:
 
 
 def _identify_ephemeral_ask(ask: AskEphemeral[Any, Any], values: Values) -> Identity:
-    actor = _identify_invocation(_unwrapped(ask.actor, (), {}), values)
-    return Identity(f"ask a new {actor.name}", [actor.arguments, _message_and_id(ask)])
+    actor = _identify_invocation("ask a new", _unwrapped(ask.actor, (), {}), values)
+    return Identity(actor.name, [actor.arguments, _message_and_id(ask)])
 
 
 def _identify_effect(perform: Perform[Any, Any], values: Values) -> Identity:

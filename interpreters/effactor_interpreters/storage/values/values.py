@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._codecs import Conversion
 
+_scan_json: Final = json.JSONDecoder().raw_decode
 _NO_CONTEXT: Final = nullcontext()
 _EXITS: Final = (Succeeded, FailedWith, Died, Interrupted)
 
@@ -100,7 +101,7 @@ class Values:
     def loads(self, text: str) -> Any:
         """Decode a value, or raise `Undecodable`."""
         try:
-            return self._read(json.loads(text), text)
+            return self._read(from_json(text), text)
         except Exception as error:
             with self.naming_shared():
                 reason = refusal_of(error).text()
@@ -157,6 +158,15 @@ class Values:
         with self.naming_shared():
             omission = Omission("Unencodable.message", type(value).__name__, quoted(value))
         return Unencodable(Omitted(omission), reason)
+
+
+def from_json(text: str) -> Any:
+    """Do what `json.loads` does. Our own texts have no spaces around them, which is quicker."""
+    try:
+        data, end = _scan_json(text)
+    except ValueError:
+        return json.loads(text)
+    return data if end == len(text) else json.loads(text)
 
 
 def undecodable(what: str, text: object, reason: str) -> Undecodable:
