@@ -79,7 +79,8 @@ class Recorder:
         for name in self._stored_patches:
             self._patches.setdefault(name, True)
         self._journal = ()
-        self.stored = self.found = _NO_REACTION
+        self.stored = _NO_REACTION
+        self.found = Reaction()
         vars(self).pop("_branch_starts", None)
 
     # ------------------------------------------------------------ what the program does
