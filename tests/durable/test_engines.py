@@ -449,7 +449,7 @@ async def test_a_restart_passes_a_refund_only_at_a_number_that_its_refusal_lists
             await durable.result(engine.id)
         await durable.start(shipping(True), id=engine.id)
         assert "has failed before" in caplog.text
-        with pytest.raises(ValueError, match=r"has performed `call slow\('refund'") as refusal:
+        with pytest.raises(ValueError, match=r"then performed `call slow\('refund'") as refusal:
             await durable.restart(engine.id)
         [at] = re.findall(r"`call note_key\(0\)` \(at=(\d)\)", str(refusal.value))
         SEEN.append("mended")
