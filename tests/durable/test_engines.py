@@ -482,7 +482,10 @@ def refuse(text: str) -> None:
     raise ValueError(text)
 
 
-async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(engine: Engine) -> None:
+async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("CRITICAL", "effactor.durable")  # xdist cannot send a log with a surrogate
     main = as_main(free_call(slow, "a\udc80", 0).bind(lambda it: free_call(refuse, it)))
     with pytest.raises(ValueError, match="a\udc80"):
         await engine.finish(main)
