@@ -313,18 +313,20 @@ async def test_an_outcome_that_cannot_be_stored_is_stuck_until_its_step_is_mende
     keys: list[str] = []
     receipt: list[object] = [object()]
 
-    def charge() -> object:
+    async def charge() -> object:
         keys.append(step_key())
+        await asyncio.sleep(1)
         return receipt[0]
 
     refunds: list[str] = []
-    body = free_call(charge).exit().ensure(free_call(refunds.append, "refund"))
+    body = free_call(charge).timeout(3).retry(2).exit().ensure(free_call(refunds.append, "refund"))
     async with process(main := as_main(body)) as durable:
         for _ in range(2):  # this process does not repeat the effect
             with pytest.raises(RunStuck, match=r"charge\(\)` has had its effect, .*same key"):
                 await durable.run(main(), id="r")
     assert refunds == []
     receipt[0] = "paid"
+    await asyncio.sleep(DAY)  # the repair takes longer than the timeout
     assert await life(body) == Succeeded("paid")
     assert keys == [keys[0]] * 2
 
@@ -488,3 +490,15 @@ async def test_a_deployment_that_lacks_the_handler_of_an_open_effect_performs_no
         await life(body)
     assert len(calls) == 1
     assert await life(body, handlers=handlers) == ("tea", None)
+
+
+@simulated
+async def test_an_open_step_whose_function_no_longer_takes_its_arguments_is_stuck() -> None:
+    await life(IN_FLIGHT, 1)
+
+    async def slow(label: str) -> str:
+        return label
+
+    changed: Any = slow
+    with pytest.raises(RunStuck, match="do not fit its function: slow: too many"):
+        await life(free_call(changed, "a", DAY))

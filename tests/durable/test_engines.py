@@ -439,6 +439,37 @@ async def test_a_restart_repeats_only_the_failed_step_with_a_new_key(
     assert len(SEEN) == len(set(SEEN)) == 4
 
 
+async def slow_to_cancel() -> None:
+    try:
+        SEEN.append("waits")
+        await asyncio.sleep(0 if "mended" in SEEN else DAY)
+    finally:
+        SEEN.append("is cancelled")
+        await until(lambda: "mended" in SEEN)
+
+
+async def fails_beside_it() -> None:
+    await until(lambda: "waits" in SEEN)
+    if "mended" not in SEEN:
+        raise BusyError
+
+
+async def test_a_restart_delivers_a_signal_that_came_while_the_run_was_failing(
+    engine: Engine,
+) -> None:
+    both = zip_(free_call(slow_to_cancel), free_call(fails_beside_it))
+    main = as_main(both.then(free_signal("paid")))
+    async with engine.process(main) as durable:
+        await durable.start(main(), id=engine.id)
+        await until(lambda: "is cancelled" in SEEN)
+        await durable.signal(engine.id, "paid", 900)
+        SEEN.append("mended")
+        with pytest.raises(BusyError):
+            await durable.result(engine.id)
+        await durable.restart(engine.id)
+        assert await durable.result(engine.id) == 900
+
+
 async def test_a_restart_passes_a_refund_only_at_a_number_that_its_refusal_lists(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:

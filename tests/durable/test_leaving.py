@@ -20,8 +20,9 @@ from effactor import (
     program,
     race,
     virtual,
+    zip_,
 )
-from effactor.errors import RunSuspended
+from effactor.errors import RunStuck, RunSuspended
 from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
@@ -172,7 +173,8 @@ async def test_a_step_that_runs_another_run_is_repeated_and_does_not_fail(end: A
         await asyncio.sleep(2)  # until the grace period
         return await opened[-1].run(child(), id="child")
 
-    main = as_main(free_call(run_child))
+    steps = Steps()
+    main = as_main(zip_(free_call(run_child), free_call(steps.take, "sibling", 4)))
     async with ActorSystem() as system, Durable(system, "shop.db", [main, child]) as durable:
         opened.append(durable)
         await durable.start(main(), id="r")
@@ -181,4 +183,14 @@ async def test_a_step_that_runs_another_run_is_repeated_and_does_not_fail(end: A
             await end(system)
     async with process(main, child) as durable:
         opened.append(durable)
-        assert await durable.result("r") == "delivered"
+        assert await durable.result("r") == ("delivered", "sibling")
+    assert steps.started == ["sibling"]
+
+
+@simulated
+async def test_a_step_that_meets_the_suspension_of_another_durable_is_stuck() -> None:
+    def suspended() -> None:
+        raise RunSuspended("other")
+
+    with pytest.raises(RunStuck, match="has got no outcome: RunSuspended"):
+        await life(free_call(suspended))

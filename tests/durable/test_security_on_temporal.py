@@ -86,17 +86,18 @@ async def forge(shop: Engine, key: str, name: str) -> str:
 
 
 async def test_a_forged_step_can_call_what_the_programs_use(shop: Engine) -> None:
-    assert await forge(shop, f"{shop.id}/key", "pay") == "outcome"
-    assert [f"5 with {shop.id}/key"] == PAID
+    assert await forge(shop, f"{shop.id}/seed/0", "pay") == "outcome"
+    assert [f"5 with {shop.id}/seed/0"] == PAID
 
 
 @pytest.mark.parametrize("name", ["forge", "pay.__globals__"])
 async def test_a_forged_step_cannot_name_anything_else(shop: Engine, name: str) -> None:
-    assert await forge(shop, f"{shop.id}/key", name) == "refused"
+    assert await forge(shop, f"{shop.id}/seed/0", name) == "refused"
 
 
 async def test_a_forged_step_cannot_have_the_key_of_another_workflow(shop: Engine) -> None:
-    assert await forge(shop, "order-7/seed/0", "pay") == "failed"
+    shop.id += "/seed"  # the key of the other workflow begins with this id, too
+    assert await forge(shop, f"{shop.id}/0", "pay") == "failed"
     assert PAID == []
 
 

@@ -443,6 +443,9 @@ async def test_an_id_of_another_queue_is_refused(engine: Engine) -> None:
     engine.where += "-other"
     with pytest.raises(ValueError, match="belongs to a run of the task queue"):
         await engine.finish(wide, 0, 0)
+    async with engine.outsider() as other:
+        with pytest.raises(LookupError, match="restart it by a Durable of that queue"):
+            await other.restart(engine.id)
 
 
 async def test_a_wrong_address_or_namespace_is_said_at_once(engine: Engine) -> None:

@@ -275,6 +275,31 @@ def test_an_upgrade_that_would_change_nothing_is_refused(upgrade: Any, text: str
         crash_sweep(version("")(0), upgrade=upgrade)
 
 
+def test_an_upgrade_of_only_a_helper_is_named_as_not_tried() -> None:
+    helper = version("")
+
+    @program
+    def whole() -> Do[Any, Any]:
+        return (yield from helper(0))
+
+    verdict = crash_sweep(whole(), programs=[helper], upgrade=[version("")], cancel=False)
+    assert "not tried: the new code" in str(verdict)
+
+
+def test_a_signal_comes_late_although_the_program_first_waits_for_another() -> None:
+    @program
+    def order() -> Do[Any, Any]:
+        yield from free_signal("confirmed")
+        yield from free_signal("in stock").timeout(60)
+
+    def has_succeeded(outcome: object) -> bool:
+        return outcome == Succeeded(None)
+
+    signals = {"confirmed": 1, "in stock": 1}
+    verdict = crash_sweep(order(), has_succeeded, signals=signals)
+    assert not verdict.ok
+
+
 # ------------------------------------------------------------ the audit of bodies
 
 

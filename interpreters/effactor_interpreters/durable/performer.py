@@ -25,13 +25,14 @@ from effactor.errors import (
     UnhandledEffect,
 )
 from effactor.programs._effects import Perform, effect_class
-from effactor.programs._environment import current_key, free_call
+from effactor.programs._environment import Call, current_key, free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.restarts import causes_of
+from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.fibers.carrying import using
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -87,6 +88,7 @@ class Performer:
                 way_out = f"write handle(on({name})(...)) inside of the program"
                 raise TypeError(f"Durable: handlers takes only subclasses of Effect; {way_out}")
             check_callable("Durable", f"handlers[{name}]", function, "a function")
+        self.is_suspending: bool = False  # from the start of the grace period
         self._public = system
         self._system = system_of(system)
         self._handlers = dict(handlers)
@@ -131,7 +133,9 @@ class Performer:
     def _raise_if_no_outcome(self, step: Step, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
         if any(isinstance(each, RunSuspended) for each in causes_of(error)):
-            raise asyncio.CancelledError  # it has waited for another run, and the process leaves
+            if self.is_suspending:
+                raise asyncio.CancelledError  # it has waited for another run, and both are left
+            raise StepStuck(f"the step `{step.text}` has got no outcome: {error_text(error)}")
         if self._lacks_actor_class(step.operation):
             raise StepStuck(str(error))
         cause = error.cause if isinstance(error, HandlerFailed) else None
@@ -146,13 +150,15 @@ class Performer:
         return operation.ref.path.split("/")[2] not in self._system.activations.kinds
 
     def why_not_performable(self, operation: Any) -> str | None:
-        """Name the class of an actor, or the handler of an effect, that is missing; or None."""
+        """Name the actor, handler or parameter that this code lacks for a step; or None."""
         if self._lacks_actor_class(operation) and not _brings_its_class(operation.ref):
             return f"it needs the virtual actor {operation.ref.path}; name its class in actors="
         is_effect = class_of(operation) is Perform
         if is_effect and not isinstance(operation.effect, tuple(self._handlers)):
             name = class_of(operation.effect).__name__
             return f"it performs the effect {name}; give it a function in handlers="
+        if class_of(operation) is Call and (misfit := why_arguments_do_not_fit(operation)):
+            return f"the arguments of a step do not fit its function: {misfit}"
         return None
 
     def _program(self, step: Step) -> Program[Any, Any]:

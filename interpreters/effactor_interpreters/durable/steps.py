@@ -153,6 +153,20 @@ STEPS: Final[dict[type[Any], Callable[[Any, Values], Identity]]] = {
 """For each class of operation that is a step, the function that identifies one."""
 
 
+def why_arguments_do_not_fit(call: Call[Any]) -> str:
+    """Say why a function of Python code cannot take the arguments of a call; or nothing."""
+    function, args, kwargs = _unwrapped(call.function, call.args, call.kwargs)
+    plain = getattr(function, "__func__", function)
+    # The wrapper of a decorator may take other arguments than its signature says.
+    if class_of(plain) is not FunctionType or vars(plain).keys() & {"__wrapped__", "__signature__"}:
+        return ""
+    try:
+        _signature(function).bind(*args, **kwargs)
+    except TypeError as error:
+        return f"{plain.__name__}: {error}"
+    return ""
+
+
 def is_immutable(arguments: Any) -> bool:
     """Tell quickly whether arguments are of the commonest kinds that no step can change."""
     return class_of(arguments) is tuple and all(class_of(each) in _ATOMS for each in arguments)

@@ -202,6 +202,11 @@ class TemporalEngine:
         """Continue a failed run, in a new workflow that copies the journal of the failed one."""
         reader = await WorkflowReader.of(self._connection, run)
         found = reader.description
+        if found.task_queue != self._connection.queue:  # the new workflow would move to this one
+            raise LookupError(
+                f"restart: the run {quoted(run)} belongs to the task queue "
+                f"{quoted(found.task_queue)}; restart it by a Durable of that queue"
+            )
         if _state_of(found) != "failed":
             raise not_failed(run, (await self.status(run)).state)
         events = await reader.failed_journal()

@@ -12,6 +12,7 @@ from temporalio.common import RawValue
 from temporalio.converter import ActivitySerializationContext, WorkflowSerializationContext
 
 from effactor._quoting import quoted
+from effactor_interpreters.durable.events import Event
 from effactor_interpreters.durable.restarts import plan_restart
 from effactor_interpreters.durable.temporal.ledger import (
     COPY_JOURNAL,
@@ -19,6 +20,7 @@ from effactor_interpreters.durable.temporal.ledger import (
     STEP,
     Decision,
     Ledger,
+    SignalNews,
     StepNews,
 )
 
@@ -30,7 +32,6 @@ if TYPE_CHECKING:
     from temporalio.client import WorkflowExecutionDescription
     from temporalio.converter import DataConverter
 
-    from effactor_interpreters.durable.events import Event
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.durable.temporal.ledger import RestartOrder
 
@@ -240,7 +241,13 @@ class WorkflowReader:
                 f"restart: the run {quoted(self.description.id)} has not failed in its program, "
                 "but was ended by Temporal; start a run with another id"
             )
-        return [*ledger.journal, last.ending.as_event(len(ledger.journal), last.at)]
+        events = list(ledger.journal)
+        for news in ledger.inbox.values():
+            # They came while the run waited for its cancelled steps, and a restart delivers them.
+            if isinstance(news, SignalNews) and not news.is_foreign:
+                what = f"signal {quoted(news.name)}"
+                events.append(Event(len(events), last.at, "signal", news.name, what, news.body))
+        return [*events, last.ending.as_event(len(events), last.at)]
 
     async def restarted_journal(self, order: RestartOrder) -> list[Event]:
         """Return the journal with which this workflow continues a failed one."""

@@ -82,7 +82,7 @@ class StepActivity:
         info = activity.info()
         label = label_of(operation)
         began = time.monotonic()
-        if not key.startswith(f"{info.workflow_id}/"):
+        if key.rsplit("/", 2)[0] != info.workflow_id:  # a key is run, seed and position
             raise ApplicationError("this is not a step of its workflow", non_retryable=True)
         if self._worker.opened_at <= label.get("unstorable_at", 0):
             raise not_now("this step waits for a newer worker")

@@ -251,7 +251,10 @@ class Execution:
         machine = self._machine()
         if machine is None or machine.has_news or machine.timers.next_due() is not None:
             return False
-        return {class_of(each) for each in machine.open_operations()} == {Signal}
+        if {class_of(each) for each in machine.open_operations()} != {Signal}:
+            return False
+        self.sender.send_early()  # one of these may be the signal that it waits for
+        return not self._latest.process.disk.at_once(self._latest.engine.journal.inbox(RUN))
 
     def _has_waited_too_long(self) -> bool:
         is_half_used = self._latest.process.steps > self._subject.max_steps // 2

@@ -38,10 +38,12 @@ class Release(NamedTuple):
     Attributes:
         program: The call that starts the run.
         functions: The `programs` of its `Durable`.
+        replaced: The names of the functions that an upgrade has brought.
     """
 
     program: Program[Any, Any, Any]
     functions: Sequence[ProgramFunction]
+    replaced: Sequence[str] = ()
 
     def upgraded(self, new_functions: Sequence[ProgramFunction]) -> Release:
         """Return the release in which these functions replace those of the same names."""
@@ -56,7 +58,7 @@ class Release(NamedTuple):
         replacement = new.get(program.function.function.__name__)
         if replacement is not None:
             program = replacement(*program.args, **program.kwargs)
-        return Release(program, list((old | new).values()))
+        return Release(program, list((old | new).values()), list(new))
 
 
 def release_of(program: Program[Any, Any, Any], others: Sequence[ProgramFunction]) -> Release:

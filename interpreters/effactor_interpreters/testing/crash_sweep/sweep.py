@@ -230,6 +230,7 @@ class _Sweep:
         self._travel_errors: dict[str, Unencodable] = {}  # by their reasons
         self._travelled: set[str] = set()  # the texts of the steps
         self._not_covered: dict[str, None] = {}
+        self._programs_run: set[str] = set()  # as a whole run, or after an `Again`
 
     def replay(self, token: str) -> Verdict:
         """Run the trial of a token."""
@@ -295,6 +296,7 @@ class _Sweep:
             raise error  # an argument is wrong
         if execution.has_skipped_awaits:
             self._not_covered[f"more than {MAX_ROUNDS} rounds of a loop inside a step"] = None
+        self._programs_run |= {each.journal[0].key for each in execution.history.generations}
         self._try_travel(execution)
         if self._needs_travel:
             error = error or next(iter(self._travel_errors.values()), None)
@@ -347,9 +349,16 @@ class _Sweep:
             yield f"not on Temporal: {error}"
         for text in self._not_covered:
             yield f"not tried: {text}"
+        upgrade = self._subject.upgrade
+        if upgrade is not None and self._programs_run.isdisjoint(upgrade.replaced):
+            yield (
+                "not tried: the new code, because no run is a call of a function of upgrade=; "
+                "also pass the new version of the program that calls it"
+            )
         if not can_order_sets():
             yield "not tried: other orders of sets, which this Python does not allow"
         elif LISTS_READ_SETS_DIRECTLY:
             yield "not tried: other orders of a set in [*a_set] and extend(a_set), on this Python"
+        yield "not tried: a crash inside of a plain def function, which has no await"
         yield "not tried: a second crash of one run, other orders of events, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"
