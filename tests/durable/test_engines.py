@@ -574,3 +574,21 @@ async def test_prune_deletes_old_runs_and_replies(engine: Engine) -> None:
         assert await durable.prune(DAY) == 0
         await until(partial(durable.prune, 0))
         assert await durable.run(noted("a"), id=f"{engine.id} again") == 2
+
+
+@program
+def noted_and_failed() -> Do[Any, Any]:
+    yield from noted("a")
+    yield from free_sleep(1)
+    raise BusyError
+
+
+@pytest.mark.slow
+async def test_prune_keeps_the_replies_that_a_young_failed_run_may_need(engine: Engine) -> None:
+    async with engine.process(noted_and_failed, noted) as durable:
+        with pytest.raises(BusyError):
+            await durable.run(noted_and_failed(), id=engine.id)
+        await until(partial(durable.runs, "failed"))
+        age = time.time() - (await durable.status(engine.id)).changed.timestamp()
+        assert await durable.prune(age + 0.9) == 0  # the reply is older than that, and the end not
+        assert await durable.run(noted("a"), id=f"{engine.id} again") == 1

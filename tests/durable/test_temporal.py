@@ -58,7 +58,10 @@ from effactor import (
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
+from effactor_interpreters.durable.events import Event
+from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.temporal import worker, workflow
+from effactor_interpreters.durable.temporal.ledger import Ledger, SignalNews
 from orders import Order
 
 if TYPE_CHECKING:
@@ -516,3 +519,12 @@ async def test_a_server_that_is_lost_ends_the_wait_and_the_worker(
 
     with new_temporal() as server, pytest.raises(StoreFailed, match="temporal://127.0.0.1"):  # noqa: RUF043
         await ticking(lose(server))
+
+
+def test_signals_that_again_carries_over_come_before_newer_ones() -> None:
+    start = Event(0, 0.0, "start", "main")
+    ledger = Ledger(journal=[start, Event(1, 0.0, "signal", "add", body="1")])
+    ledger.receive_signal("add", [SignalNews("add", "2").payload()])
+    ledger._begin_again(ProgramCall("main", "main()", "", "[]"), [1])  # pyright: ignore[reportPrivateUsage]
+    signals = [news.body for news in ledger.inbox.values() if isinstance(news, SignalNews)]
+    assert signals == ["1", "2"]

@@ -131,7 +131,7 @@ class Outside:
             case "timeout":
                 return (yield from _run(self, parts[0], given).timeout(node.seconds))
             case "race":
-                return (yield from race(*(_run(self, part, given) for part in parts)))
+                return str((yield from race(*(_run(self, part, given) for part in parts))))
             case _:
                 raise AssertionError(node.kind)
         return given
