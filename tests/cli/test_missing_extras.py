@@ -178,4 +178,5 @@ def test_every_command_needs_the_extra_cli(
 
 def test_the_table_has_every_command_that_can_need_an_extra() -> None:
     without = [it for it in commands() if not any(case[2].startswith(it) for case in CASES)]
-    assert without == ["runs list", "runs show", "runs signal", "runs cancel"]  # only SQLite
+    only_sqlite = ["list", "show", "result", "restart", "signal", "cancel"]
+    assert without == [f"runs {command}" for command in only_sqlite]
