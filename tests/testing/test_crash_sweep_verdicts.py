@@ -279,8 +279,8 @@ def test_an_upgrade_of_only_a_helper_is_named_as_not_tried() -> None:
     helper = version("")
 
     @program
-    def whole() -> Do[Any, Any]:
-        return (yield from helper(0))
+    def whole() -> Do[None, Any]:
+        yield from helper(0)
 
     verdict = crash_sweep(whole(), programs=[helper], upgrade=[version("")], cancel=False)
     assert "not tried: the new code" in str(verdict)

@@ -166,8 +166,8 @@ MUTANTS = [
         "an interrupt that came before a turn is forgotten",
         "concurrency: race does not start programs after the first result",
         ENGINE + "fiber",
-        "if self.interrupted and not self.masked:\n            if kind == GIVEN:",
-        "if kind == INTERRUPT:\n            if kind == GIVEN:",
+        "if self.interrupted and not self.masked:\n            if kind == FORKED and type",
+        "if kind == INTERRUPT:\n            if kind == FORKED and type",
     ),
     Mutant(
         "what a handler performs is not left to those further out",
@@ -253,8 +253,8 @@ MUTANTS = [
         "a delay is not waited for",
         "schedules",
         "effactor.programs._retries",
-        "if delay > 0 else program",
-        "if delay > 1 else program",
+        "if sleep.seconds > 0 else program",
+        "if sleep.seconds > 1 else program",
     ),
     Mutant(
         "tap changes the answer",

@@ -17,6 +17,7 @@ from effactor.programs._environment import Signal
 from effactor.programs._exits import Died
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import observe
+from effactor_interpreters.durable.sql_engine import SqlEngine
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.history import RunHistory
@@ -254,7 +255,9 @@ class Execution:
         if {class_of(each) for each in machine.open_operations()} != {Signal}:
             return False
         self.sender.send_early()  # one of these may be the signal that it waits for
-        return not self._latest.process.disk.at_once(self._latest.engine.journal.inbox(RUN))
+        engine = self._latest.engine
+        assert isinstance(engine, SqlEngine)  # a simulation has no other
+        return not self._latest.process.disk.at_once(engine.journal.inbox(RUN))
 
     def _has_waited_too_long(self) -> bool:
         is_half_used = self._latest.process.steps > self._subject.max_steps // 2
