@@ -27,8 +27,8 @@ class Omitted:
 
     def __init__(self, omission: Omission, cls: type[object] | None = None) -> None:
         # Dunder names, so that no attribute of the real part is answered by accident.
-        self.__omission__ = omission
-        self.__class_of_part__ = cls or Omitted
+        self.__omission__: Omission = omission
+        self.__class_of_part__: type[object] = cls or Omitted
 
     if not TYPE_CHECKING:
 

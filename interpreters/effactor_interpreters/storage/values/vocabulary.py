@@ -41,8 +41,10 @@ class Vocabulary:
     ) -> None:
         self.classes = classes
         self.conversions = conversions
-        self.conversions_by_name = {each.name: each for each in conversions.values()}
-        self.shared = SharedObjects(shared)
+        self.conversions_by_name: dict[str, Conversion] = {
+            each.name: each for each in conversions.values()
+        }
+        self.shared: SharedObjects = SharedObjects(shared)
         self.extension = extension
 
     def conversion_of(self, cls: type[Any]) -> Conversion | None:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from effactor.topics._codecs import Conversion
     from effactor_interpreters.storage.values.forms import Form
     from effactor_interpreters.storage.values.reading import ValueReader
+    from effactor_interpreters.storage.values.vocabulary import Vocabulary
 
 to_json: Final = json.JSONEncoder(
     ensure_ascii=False, check_circular=False, separators=(",", ":")
@@ -45,9 +46,9 @@ class ValueWriter:
     def __init__(self, reader: ValueReader, defect: object = None) -> None:
         """If the value contains the exception *defect*, that gets a note on where it was raised."""
         self.reader = reader
-        self.vocabulary = reader.vocabulary
+        self.vocabulary: Vocabulary = reader.vocabulary
         self.defect = defect
-        self.omitted_count = 0
+        self.omitted_count: int = 0
         self._shared_names = reader.vocabulary.shared.names_by_id
         self._enclosing: set[int] = set()  # the ids of the values around the current part
         self._room: int = _ROOM_FOR_PARTS_OF_EXCEPTIONS

@@ -92,14 +92,14 @@ class Execution:
         self.sender: Final = Sender(subject.signals, trial.late, self._signal)
         self.history: Final = RunHistory()
         self.points: list[Point] = []
-        self.has_skipped_awaits = False
-        self.crashed_at = ""
-        self.cancelled_at = ""
+        self.has_skipped_awaits: bool = False
+        self.crashed_at: str = ""
+        self.cancelled_at: str = ""
         self.resumption: Resumption | None = None
         self.outcome: Exit[Any, Any] | None = None
         self.waits: list[str] = []
         self.error: BaseException | None = None
-        self.trace = Trace(())
+        self.trace: Trace = Trace(())
 
         self._subject = subject
         self._dead = dead

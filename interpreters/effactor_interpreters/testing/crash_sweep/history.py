@@ -65,7 +65,7 @@ class RunHistory:
         self.generations: list[Generation] = []
         self.steps: list[Step] = []
         self.repeated: list[RepeatedStep] = []
-        self.fired_timers = 0
+        self.fired_timers: int = 0
         self._earlier_steps = 0  # how many belong to earlier generations
         self._unanswered: list[Step] = []  # at the crash
         self._world: SimulatedWorld | None = None

@@ -37,8 +37,10 @@ if TYPE_CHECKING:
     from contextvars import Context
     from sqlite3 import Connection
 
+    from effactor.traces._record import Kind
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.store import StoredReply
 
 A = TypeVar("A")
@@ -103,14 +105,14 @@ class Process(SimulatedWorld):
         super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, max_refuels)
         self.max_steps = max_steps
         self.observer: ProcessObserver | None = None
-        self.is_dead = False
+        self.is_dead: bool = False
         self._suspended: list[asyncio.Task[Any]] = []
         if dead is None:
             self.databases[FILE] = SweptDatabase(FILE, self.used)
         else:
-            self.databases = dead.databases
-            self.records = dead.records
-            self.nanoseconds = dead.nanoseconds
+            self.databases: dict[str, Database] = dead.databases
+            self.records: list[tuple[Kind, str, str, Any, int]] = dead.records
+            self.nanoseconds: int = dead.nanoseconds
             self.disk.disown()
 
     @property
