@@ -24,7 +24,7 @@ from effactor.programs._typevars import In, Out, R, T
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Actor
-    from effactor.actors._supervision import ShutdownMode
+    from effactor.actors._supervision import ShutdownMode, When
     from effactor.agents._run import AgentRun
     from effactor.agents._task import Assignment
 
@@ -236,7 +236,9 @@ class MoASystem:
         """
         return self.agent_system.run_flow_stream(tree, input, run_id, **options)
 
-    async def shutdown(self, mode: ShutdownMode = "drain", timeout: float | None = 10.0) -> None:
+    async def shutdown(
+        self, mode: ShutdownMode | When = "drain", timeout: float | None = 10.0
+    ) -> None:
         """Stop all agents; see `ActorSystem.shutdown`.
 
         Args:

@@ -41,7 +41,7 @@ from effactor.actors._mailboxes import (
 )
 from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._pool import Pool, pool
-from effactor.actors._ref import ActorRef, ReplyIterator, StopManner
+from effactor.actors._ref import ActorRef, ReplyIterator
 from effactor.actors._spawn_options import SpawnOptions
 from effactor.actors._supervision import (
     AfterIdle,
@@ -51,7 +51,6 @@ from effactor.actors._supervision import (
     Directive,
     OneForOneStrategy,
     RestForOneStrategy,
-    ShutdownManner,
     ShutdownMode,
     StopMode,
     StopPolicy,
@@ -93,10 +92,8 @@ __all__ = [
     "ReplyIterator",
     "RestForOneStrategy",
     "SendOptions",
-    "ShutdownManner",
     "ShutdownMode",
     "SpawnOptions",
-    "StopManner",
     "StopMode",
     "StopPolicy",
     "SupervisorStrategy",

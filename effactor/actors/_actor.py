@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, Protocol, overload
 
 from typing_extensions import TypeVar, Unpack, override
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
     from effactor.actors._mailboxes import Mailbox
     from effactor.actors._message import Message, Query
-    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._ref import ActorRef
     from effactor.actors._spawn_options import SpawnOptions
     from effactor.actors._supervision import StopPolicy, SupervisorStrategy
     from effactor.agents._task import Task, TaskResult
@@ -99,7 +99,9 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """
         ...
 
-    def stop_self(self, mode: StopManner = "graceful") -> Coroutine[Any, Any, None]:
+    def stop_self(
+        self, mode: Literal["graceful", "current", "now"] = "graceful"
+    ) -> Coroutine[Any, Any, None]:
         """Stop this actor after it has handled the earlier messages; see `ref.stop`."""
         ...
 
@@ -379,7 +381,9 @@ class Actor(Generic[M_contra]):
         """
         return self.context.spawn(actor, name, **options)
 
-    def stop_self(self, mode: StopManner = "graceful") -> Coroutine[Any, Any, None]:
+    def stop_self(
+        self, mode: Literal["graceful", "current", "now"] = "graceful"
+    ) -> Coroutine[Any, Any, None]:
         """Stop this actor after it has handled the earlier messages.
 
         Args:

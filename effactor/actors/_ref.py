@@ -53,7 +53,8 @@ if TYPE_CHECKING:
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
-StopManner = Literal["graceful", "current", "now"]
+HowToStop = Literal["graceful", "current", "now"]
+"""The `mode` of a stop, for internal signatures. Public ones list the three values."""
 
 
 class ReplyIterator(Protocol[T_co]):
@@ -107,9 +108,9 @@ class Binding(Protocol):
         self, message: Any, timeout: float | None, options: SendOptions | None = None
     ) -> Future[Any]: ...
 
-    def stop(self, mode: StopManner) -> Coroutine[Any, Any, None]: ...
+    def stop(self, mode: HowToStop) -> Coroutine[Any, Any, None]: ...
 
-    def stop_nowait(self, mode: StopManner) -> None: ...
+    def stop_nowait(self, mode: HowToStop) -> None: ...
 
     def join(self) -> Coroutine[Any, Any, None]: ...
 
@@ -390,7 +391,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
         return free_ask_stream(self, message, timeout=timeout, credits=credits, options=options)
 
-    async def stop(self, mode: StopManner = "graceful") -> None:
+    async def stop(self, mode: Literal["graceful", "current", "now"] = "graceful") -> None:
         """Request that the actor stops: `await ref.stop()`. To wait for its end, use `join`.
 
         Args:
@@ -399,7 +400,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """
         await self._binding.stop(mode)
 
-    def stop_nowait(self, mode: StopManner = "graceful") -> None:
+    def stop_nowait(self, mode: Literal["graceful", "current", "now"] = "graceful") -> None:
         """Request that the actor stops, from code without `await`, such as a callback.
 
         Args:
@@ -435,7 +436,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """Return `free_tell(ref, message)`."""
         return sending.free_tell(self, message, options=options)
 
-    def free_stop(self, mode: StopManner = "graceful") -> Program[None]:
+    def free_stop(self, mode: Literal["graceful", "current", "now"] = "graceful") -> Program[None]:
         """Return `free_stop(ref)`."""
         return lifecycle.free_stop(self, mode)
 

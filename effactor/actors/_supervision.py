@@ -272,9 +272,10 @@ class AfterIdle:
 
 StopPolicy = StopMode | AfterMessage | AfterIdle
 
-ShutdownManner = Literal["now", "after_current", "drain"]
+ShutdownMode = Literal["now", "after_current", "drain"]
+"""How a system shuts down; `system.shutdown` explains each."""
 
-_MANNERS: Final = ("now", "after_current", "drain")
+_SHUTDOWN_MODES: Final = ("now", "after_current", "drain")
 
 
 @final
@@ -290,7 +291,7 @@ class When:
     """
 
     condition: Callable[[], bool | Awaitable[bool]]
-    then: ShutdownManner = "drain"
+    then: ShutdownMode = "drain"
     poll: float = 0.05
 
     def __post_init__(self) -> None:
@@ -301,17 +302,13 @@ class When:
         """
         expected, hint = "a function without arguments", "; write When(lambda: ...)"
         check_type("When", "condition", self.condition, Callable, expected, hint)
-        check_choice("When", "then", self.then, _MANNERS)
+        check_choice("When", "then", self.then, _SHUTDOWN_MODES)
         number("When", "poll", self.poll, above=True)
-
-
-ShutdownMode = ShutdownManner | When
-"""How a system shuts down; `system.shutdown` explains each."""
 
 
 def check_shutdown_mode(mode: object) -> None:
     """Check a shutdown mode."""
-    if mode not in _MANNERS and not isinstance(mode, When):
+    if mode not in _SHUTDOWN_MODES and not isinstance(mode, When):
         hint = "; write When(condition)" if callable(mode) else ""
         raise ValueError(
             'shutdown: mode must be "drain", "after_current", "now" or a When(condition), '

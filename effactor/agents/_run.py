@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from effactor.actors._actor import Actor
-    from effactor.actors._ref import StopManner
+    from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
 
@@ -161,7 +161,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         # After what it has raised the agent may be ending by itself: its on_stopped must not
         # be cut short.
         is_left = self._items is not None and self._items.is_left
-        mode: StopManner = "now" if is_left else "graceful"
+        mode: HowToStop = "now" if is_left else "graceful"
         if isinstance(error, ActorStopped) and self._aborted:
             self._result = self._cancelled
         elif self._late:
@@ -250,7 +250,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         self._late = not (self._over or self._aborted or (self._items and self._items.is_ended))
         self._interrupt()
 
-    async def _end(self, mode: StopManner) -> None:
+    async def _end(self, mode: HowToStop) -> None:
         """Stop what still runs, and wait for its end."""
         self._over = True
         items, cell = self._items, self._cell

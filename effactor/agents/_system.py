@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.actors._actor import Actor
     from effactor.actors._ref import ActorRef
     from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._supervision import ShutdownMode
+    from effactor.actors._supervision import ShutdownMode, When
     from effactor.agents._agent import AgentCard
     from effactor.agents._task import Assignment
     from effactor.flow._flow import Flow
@@ -264,7 +264,9 @@ class AgentSystem:
 
     # ------------------------------------------------------------ the end
 
-    async def shutdown(self, mode: ShutdownMode = "drain", timeout: float | None = 10.0) -> None:
+    async def shutdown(
+        self, mode: ShutdownMode | When = "drain", timeout: float | None = 10.0
+    ) -> None:
         """Stop all agents and the actor system; see `ActorSystem.shutdown`.
 
         Args:

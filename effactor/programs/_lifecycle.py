@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, Literal, final
 
 from typing_extensions import Unpack, override
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
-    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._ref import ActorRef, HowToStop
     from effactor.actors._spawn_options import Props, SpawnOptions
     from effactor.errors import ActorNotFound
     from effactor.programs._program import Program
@@ -45,7 +45,7 @@ class Stop(Operation[None]):
     """
 
     ref: ActorRef[Any]
-    mode: StopManner
+    mode: HowToStop
 
     @override
     def describe(self) -> str:
@@ -157,7 +157,9 @@ class Self(Operation[R_co]):
     __slots__ = ()
 
 
-def free_stop(ref: ActorRef[Any], mode: StopManner = "graceful") -> Program[None]:
+def free_stop(
+    ref: ActorRef[Any], mode: Literal["graceful", "current", "now"] = "graceful"
+) -> Program[None]:
     """Request that an actor stops. To wait for its end, use `free_join`.
 
     Args:

@@ -72,9 +72,7 @@ NOT_SHOWN = {
     "Overflow": "a type; its values are shown",
     "SkipRepeats": "the guides describe it in words",
     "laws": "for check_all_laws of returns",
-    "ShutdownManner": "a type; the modes are shown",
     "ShutdownMode": "a type; the modes are shown",
-    "StopManner": "a type; the modes are shown",
     "StopPolicy": "a type; the policies are shown",
     # What the library raises: shown where it is printed, by its message.
     "ActorNotFound": "an error that examples print",

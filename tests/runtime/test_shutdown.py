@@ -796,7 +796,12 @@ def test_a_shutdown_in_the_middle_answers_every_ask() -> None:
             for ref, other in (refs, refs[::-1])
             for what, value in (("echo", 1), ("sleep", 1), ("pass on", [other]))
         ]
-        modes: list[ShutdownMode] = ["drain", "after_current", "now", When(lambda: len(log) > 1)]
+        modes: list[ShutdownMode | When] = [
+            "drain",
+            "after_current",
+            "now",
+            When(lambda: len(log) > 1),
+        ]
         mode = modes[system_of(system).world.random.randrange(4)]
         await system.shutdown(mode, timeout=3)
         assert not system_of(system).cells

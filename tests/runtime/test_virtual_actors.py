@@ -58,7 +58,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
 
-    from effactor.actors import StopManner
+    from effactor.actors._ref import HowToStop
 
 
 log: list[Any] = []
@@ -683,7 +683,7 @@ class Overlapping(Actor[Any], reentrant=True):
 
 @pytest.mark.parametrize("mode", ["graceful", "current"])
 async def test_a_handler_may_ask_its_own_id_while_the_actor_stops(
-    system: ActorSystem, mode: StopManner
+    system: ActorSystem, mode: HowToStop
 ) -> None:
     registry = VirtualActorRegistry(system)
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor import ActorRef
-    from effactor.actors import StopManner
+    from effactor.actors._ref import HowToStop
 
 PRODUCERS = 3
 MESSAGES = 4
@@ -33,7 +33,7 @@ class Job(Message[int]):
 
 
 def scenario_of(
-    overflow: Overflow, order: Order, mode: StopManner | None, failing: bool
+    overflow: Overflow, order: Order, mode: HowToStop | None, failing: bool
 ) -> Callable[[Simulation], Any]:
     async def scenario(sim: Simulation) -> None:
         handled: list[Job] = []
@@ -119,7 +119,7 @@ def scenario_of(
 @pytest.mark.parametrize("order", get_args(Order))
 @pytest.mark.parametrize("overflow", get_args(Overflow))
 def test_each_message_is_handled_refused_or_a_dead_letter(
-    overflow: Overflow, order: Order, mode: StopManner | None, failing: bool
+    overflow: Overflow, order: Order, mode: HowToStop | None, failing: bool
 ) -> None:
     verdict = explore(
         scenario_of(overflow, order, mode, failing), schedules=SCHEDULES, strategy="random"

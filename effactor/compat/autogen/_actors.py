@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from effactor.actors._envelope import Middleware
-    from effactor.actors._supervision import ShutdownMode
+    from effactor.actors._supervision import ShutdownMode, When
     from effactor.compat.autogen._contexts import CancellationToken
     from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
     from effactor.compat.autogen._ids import AgentId
@@ -361,7 +361,7 @@ class Actors:
         plain = sum(len(cell.mailbox or ()) for cell in self._plain.values())
         return plain + sum(queue.waiting for queue in queues if queue is not None)
 
-    async def end(self, mode: ShutdownMode) -> bool:
+    async def end(self, mode: ShutdownMode | When) -> bool:
         """Shut the system down; the agents stay. Return whether no other call was quicker."""
         ending = self._virtual or self._begin_system()
         await ending.system.public.shutdown(mode, timeout=None)

@@ -455,7 +455,7 @@ class LocalAgentEngine:
         await quiet
         return True
 
-    async def _stop(self, mode: ShutdownMode) -> None:
+    async def _stop(self, mode: ShutdownMode | When) -> None:
         if not self._runs:
             raise RuntimeError("Engine is not started")
         self._runs = not await self._actors.end(mode) and self._runs

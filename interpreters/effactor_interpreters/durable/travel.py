@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, final, get_args
 from effactor._fields import fields, names_of
 from effactor._quoting import class_of, quoted
 from effactor.actors._envelope import SendOptions
-from effactor.actors._ref import ActorRef, StopManner
+from effactor.actors._ref import ActorRef, HowToStop
 from effactor.errors import Unencodable
 from effactor.programs._effects import Effect
 from effactor.topics._topic import Topic
@@ -168,8 +168,8 @@ def _check_data(name: str, value: Any) -> None:
         raise RefusedPart(f"expected {_FIELD_CLASSES[name][0].__name__}, got {cls.__name__}")
     if name in {"kwargs", "headers"}:
         expect_dict(value)
-    elif name == "mode" and expect(value, str) not in get_args(StopManner):
-        raise RefusedPart(f"expected one of {get_args(StopManner)}")
+    elif name == "mode" and expect(value, str) not in get_args(HowToStop):
+        raise RefusedPart(f"expected one of {get_args(HowToStop)}")
     elif cls is SendOptions:
         for option, content in fields(value) or ():  # it was made without its constructor's checks
             _check_data(option, content)

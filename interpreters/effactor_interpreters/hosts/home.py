@@ -35,7 +35,7 @@ from effactor_interpreters.runtime.scheduling.states import instance_of
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.actors._ref import ActorRef, StopManner
+    from effactor.actors._ref import ActorRef, HowToStop
     from effactor.actors._supervision import StopPolicy
     from effactor_interpreters.hosts.link import Answer, Outcome
     from effactor_interpreters.hosts.seam import Hosts
@@ -208,7 +208,7 @@ class StandIn(Actor[Any]):
         self._early_hooks: list[tuple[Any, ...]] = []  # those that have run, until it has started
         self._forget_end: Callable[[], None] | None = None
         self.link: ToHost | None = None  # while it has an object
-        self._mode: StopManner = "now"  # how its children stop
+        self._mode: HowToStop = "now"  # how its children stop
 
     @property
     def __effactor_link__(self) -> ToHost | None:
@@ -288,7 +288,7 @@ class StandIn(Actor[Any]):
         finally:
             self._leave()
 
-    def __effactor_stop_children__(self, mode: StopManner, *, hurries: bool = False) -> None:
+    def __effactor_stop_children__(self, mode: HowToStop, *, hurries: bool = False) -> None:
         """Learn how the children on the host are to stop, or that they must not finish."""
         self._mode = mode
         if hurries and self.link is not None and self.link.pipe is not None:

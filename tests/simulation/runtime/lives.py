@@ -22,7 +22,7 @@ from effactor import (
     handler,
     spaced,
 )
-from effactor.actors import RestForOneStrategy, ShutdownManner, SupervisorStrategy, When
+from effactor.actors import RestForOneStrategy, ShutdownMode, SupervisorStrategy, When
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Life
@@ -178,7 +178,7 @@ async def shutdown_when(play: Play) -> None:
     def enough() -> bool:
         return sum(entry.ended for entry in play.ledger.entries.values()) >= 3
 
-    manners: list[ShutdownManner] = ["drain", "after_current", "now"]
+    manners: list[ShutdownMode] = ["drain", "after_current", "now"]
     then = play.random.choice(manners)
     for name in ("a", "b"):
         await play.spawn(name)
