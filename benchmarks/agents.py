@@ -42,7 +42,8 @@ class Count(AgentActor[int, list[int]]):
 
 async def rows(effort: Effort) -> list[Row]:
     async with AgentSystem() as agents:
-        flow, task = agent(Same), Task(1)
+        flow = agent(Same)
+        task = Task(1)
         ref = await agents.spawn(Same)
 
         async def followed() -> None:
@@ -63,7 +64,9 @@ async def rows(effort: Effort) -> list[Row]:
 async def _ask(effort: Effort, agents: AgentSystem) -> Row:
     of_agent = (await agents.actor_system.spawn(Same)).ask
     of_actor = (await agents.actor_system.spawn(Awaited)).ask
-    task, get, times = Task(1), Get(1), effort.times(20_000)
+    task = Task(1)
+    get = Get(1)
+    times = effort.times(20_000)
 
     async def asks(ask: Callable[[Any], Awaitable[Any]], message: object) -> None:
         for _ in range(times):

@@ -70,7 +70,8 @@ async def rows(effort: Effort) -> list[Row]:
 async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:
     n = effort.times(20_000)
     message = Get(1)
-    awaited, plain = await system.spawn(Awaited), await system.spawn(Plain)
+    awaited = await system.spawn(Awaited)
+    plain = await system.spawn(Plain)
 
     others = {
         "classic async": classic_direct(),
@@ -111,10 +112,13 @@ async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:
 
 async def concurrent(effort: Effort, system: ActorSystem) -> list[Row]:
     rounds = effort.times(10)
-    message, pause = Get(1), Pause(1)
+    message = Get(1)
+    pause = Pause(1)
     made = await crowds(system, 1)
-    ours, theirs = made["async"], made["dispatching async"]
-    ref, other = await system.spawn(Awaited), classic()
+    ours = made["async"]
+    theirs = made["dispatching async"]
+    ref = await system.spawn(Awaited)
+    other = classic()
 
     def case(name: str, crowd: Crowd, ask: _Ask) -> Case:
         return Case(name, rounds * 1000, lambda: gathered(ask, message, rounds), crowd.handled)
@@ -148,7 +152,8 @@ async def concurrent(effort: Effort, system: ActorSystem) -> list[Row]:
 
 
 async def through_a_chain(effort: Effort, system: ActorSystem) -> list[Row]:
-    hops, rounds = 100, effort.times(50)
+    hops = 100
+    rounds = effort.times(50)
     ref = await system.spawn(lambda: Relay(None))
     others = [Direct(RelayState(None).hop)]
     for _ in range(hops - 1):
@@ -167,7 +172,8 @@ async def through_a_chain(effort: Effort, system: ActorSystem) -> list[Row]:
 async def by_programs(effort: Effort, system: ActorSystem) -> list[Row]:
     n = BLOCK * effort.times(10)
     message = Get(1)
-    awaited, plain = await system.spawn(Awaited), await system.spawn(Plain)
+    awaited = await system.spawn(Awaited)
+    plain = await system.spawn(Plain)
 
     async def in_blocks(ref: ActorRef[Get]) -> None:
         for _ in range(n // BLOCK):
@@ -177,7 +183,8 @@ async def by_programs(effort: Effort, system: ActorSystem) -> list[Row]:
         for _ in range(n):
             await system.run_free(free_ask(ref, message))
 
-    other, plain_other = classic_direct(), classic_plain_direct()
+    other = classic_direct()
+    plain_other = classic_plain_direct()
     measured = await compare(
         effort,
         Case("ask async", n, lambda: one_by_one(awaited.ask, message, n)),

@@ -93,7 +93,8 @@ class Dispatching(ClassicActor):
 
     @override
     async def serve(self) -> None:
-        get, handlers = self._mailbox.get, self._handlers
+        get = self._mailbox.get
+        handlers = self._handlers
         while True:
             message, reply = await get()
             try:
@@ -116,7 +117,8 @@ class Direct(ClassicActor):
 
     @override
     async def serve(self) -> None:
-        get, handler = self._mailbox.get, self._handler
+        get = self._mailbox.get
+        handler = self._handler
         while True:
             message, reply = await get()
             try:
@@ -139,7 +141,8 @@ class PlainDispatching(ClassicActor):
 
     @override
     async def serve(self) -> None:
-        get, handlers = self._mailbox.get, self._handlers
+        get = self._mailbox.get
+        handlers = self._handlers
         while True:
             message, reply = await get()
             try:
@@ -162,7 +165,8 @@ class PlainDirect(ClassicActor):
 
     @override
     async def serve(self) -> None:
-        get, handler = self._mailbox.get, self._handler
+        get = self._mailbox.get
+        handler = self._handler
         while True:
             message, reply = await get()
             try:

@@ -160,7 +160,8 @@ async def _race(*coroutines: Coroutine[Any, Any, Any]) -> Any:
 async def first_of_two(effort: Effort, system: ActorSystem) -> list[Row]:
     n = effort.times(2_000)
     ref = await system.spawn(Awaited)
-    message, pause = Get(1), Pause(1)
+    message = Get(1)
+    pause = Pause(1)
     at_once = await _compared(
         effort,
         system,
@@ -287,7 +288,8 @@ async def secured(effort: Effort, system: ActorSystem) -> list[Row]:
     n = effort.times(5_000)
     ref = await system.spawn(Awaited)
     message = Get(1)
-    ours, theirs = _Flaky(), _Flaky()
+    ours = _Flaky()
+    theirs = _Flaky()
 
     async def loop() -> None:
         for _ in range(FAILURES + 1):
@@ -350,7 +352,8 @@ async def coordinated(effort: Effort, system: ActorSystem) -> list[Row]:
     n = effort.times(5_000)
     ref = await system.spawn(Awaited)
     message = Get(1)
-    ours, theirs = Semaphore(1), asyncio.Semaphore(1)
+    ours = Semaphore(1)
+    theirs = asyncio.Semaphore(1)
 
     async def with_permit() -> None:
         async with theirs:

@@ -100,7 +100,9 @@ def hard_violation(operations: int) -> History:
 
 async def rows(effort: Effort) -> list[Row]:
     size = effort.times(1000)
-    register, cas, entries = models.register(), models.cas_register(), models.key_value()
+    register = models.register()
+    cas = models.cas_register()
+    entries = models.key_value()
     cases: list[tuple[str, History, Model[Any], str, float | None]] = [
         ("register", history_of(size, of_register, register, 1), register, "ok", 2000),
         (

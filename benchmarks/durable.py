@@ -116,7 +116,8 @@ async def timed(
     for repetition in range(not warm_up, repetitions + 1):
         for name, way in ways.items():
             gc.collect()
-            began, used = time.perf_counter(), time.process_time()
+            began = time.perf_counter()
+            used = time.process_time()
             await way()
             if repetition:
                 clock.samples[name].append((time.perf_counter() - began) / operations)
@@ -156,7 +157,8 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 detail = f"{used[OURS]} of CPU a step"
                 made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "steps/s", detail))
                 if forms:
-                    rate, ratio = 1 / clock.seconds(best), clock.ratio(best, OURS)
+                    rate = 1 / clock.seconds(best)
+                    ratio = clock.ratio(best, OURS)
                     detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
                     made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
     return made
@@ -180,7 +182,8 @@ async def _until_all_wait(durable: Durable, runs: int) -> None:
 
 
 async def _replay(effort: Effort, path: Path) -> Row:
-    runs, steps = effort.times(50), 200
+    runs = effort.times(50)
+    steps = 200
     await _start_waiting(path, runs, steps)
     async with ActorSystem() as system:
         check = Durable(system, path, [approval]).check
@@ -232,7 +235,8 @@ def _in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
 
 async def _resume(path: Path, runs: int) -> tuple[float, float, int]:
     """Return the seconds until the last run has taken a signal, and the resident set then."""
-    began, used = time.perf_counter(), time.process_time()
+    began = time.perf_counter()
+    used = time.process_time()
     async with ActorSystem() as system, Durable(system, path, [approval]) as durable:
         await durable.signal(last := str(runs - 1), "approved")
         await durable.run(approval(3), id=last)

@@ -36,7 +36,8 @@ async def rows(effort: Effort) -> list[Row]:
         return []
     made: list[Row] = []
     for awaits in (False, True):
-        ours, theirs = Ours(awaits=awaits), Theirs(awaits=awaits)
+        ours = Ours(awaits=awaits)
+        theirs = Theirs(awaits=awaits)
         for side in (ours, theirs):
             await side.begin()
         made += await _against(effort, ours, theirs, ", to handlers that await" * awaits)
@@ -69,7 +70,9 @@ class Side:
 
     def __init__(self, *, awaits: bool) -> None:
         self.handled = 0
-        side, base, marks = self, self.library.RoutedAgent, self.library.message_handler
+        side = self
+        base = self.library.RoutedAgent
+        marks = self.library.message_handler
 
         async def count(_self: Any, message: Note, ctx: Any) -> None:  # noqa: ARG001
             side.handled += 1
@@ -97,12 +100,14 @@ class Side:
         return self.handled
 
     async def send(self, times: int) -> None:
-        message, recipient = Note(), self.library.AgentId("agent0", "default")
+        message = Note()
+        recipient = self.library.AgentId("agent0", "default")
         for _ in range(times):
             await self.runtime.send_message(message, recipient)
 
     async def publish(self, times: int) -> None:
-        message, channel = Note(), self.library.TopicId("news", "default")
+        message = Note()
+        channel = self.library.TopicId("news", "default")
         expected = self.handled + times * SUBSCRIBERS
         for _ in range(times):
             await self.runtime.publish_message(message, channel)

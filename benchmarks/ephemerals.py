@@ -60,7 +60,8 @@ async def rows(effort: Effort) -> list[Row]:
                 Case("asks", rounds * size, partial(asks, rounds * size)),
             )
 
-        get, pause = Get(1), Pause(1)
+        get = Get(1)
+        pause = Pause(1)
         measured = {
             "context.ask": await compared(
                 1, lambda self: self.context.ask(Awaited, get), partial(_asked, get)

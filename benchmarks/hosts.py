@@ -67,7 +67,9 @@ async def two_against_one(effort: Effort, engine: str, hosts: ProcessHosts | Ray
 
 async def on_processes(effort: Effort) -> list[Row]:
     made = [await two_against_one(effort, "processes", ProcessHosts(2))]
-    loop, times, message = asyncio.get_running_loop(), effort.times(1000), Get(1)
+    loop = asyncio.get_running_loop()
+    times = effort.times(1000)
+    message = Get(1)
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as executor:
 
         async def blocking() -> None:
@@ -99,7 +101,8 @@ async def on_processes(effort: Effort) -> list[Row]:
 async def on_ray(effort: Effort) -> list[Row]:
     ray: Any = import_module("ray")
     made = [await two_against_one(effort, "Ray", RayHosts(2))]
-    plain, message = ray.remote(Echo).remote(), Get(1)
+    plain = ray.remote(Echo).remote()
+    message = Get(1)
 
     async def against_plain(times: int, refs: list[ActorRef[Get]], *more: Case) -> Comparison:
         width = len(refs)

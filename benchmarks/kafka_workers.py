@@ -21,7 +21,9 @@ from uuid import uuid4
 
 LIBRARY, WORK, SERVER, TOPIC = sys.argv[1:5]
 EVENTS = int(sys.argv[5])
-WARM, EARLY, LATE = EVENTS // 100, EVENTS // 12, EVENTS * 10 // 12
+WARM = EVENTS // 100
+EARLY = EVENTS // 12
+LATE = EVENTS * 10 // 12
 MARKS = frozenset({WARM, EARLY, LATE, EVENTS})
 
 

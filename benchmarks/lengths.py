@@ -63,7 +63,8 @@ async def _growth(topic: str, effort: Effort, what: str, shape: Shape) -> Row:
         for size in sizes
     ]
     measured = await compare(effort, *cases)
-    first, last = cases[0].name, cases[-1].name
+    first = cases[0].name
+    last = cases[-1].name
     gc.disable()
     try:
         alone = await compare(effort, cases[0], cases[-1])

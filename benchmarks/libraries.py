@@ -99,7 +99,8 @@ class Effactor(Library):
 
     @override
     async def ask_chain(self, first: Any, times: int) -> int:
-        message, answer = Hop(), 0
+        message = Hop()
+        answer = 0
         for _ in range(times):
             answer = await first.ask(message)
         return answer

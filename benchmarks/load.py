@@ -73,13 +73,16 @@ async def askers(system: ActorSystem) -> dict[str, tuple[Any, Any, ClassicActor]
     made: dict[str, tuple[Any, Any, ClassicActor]] = {
         kind: (ref.ask, other.ask, other) for kind, (ref, other) in kinds.items()
     }
-    ref, timed = await system.spawn(Awaited), Timed(get)
-    ours, theirs = partial(ref.ask, timeout=TIMEOUT), partial(timed.ask_within, timeout=TIMEOUT)
+    ref = await system.spawn(Awaited)
+    timed = Timed(get)
+    ours = partial(ref.ask, timeout=TIMEOUT)
+    theirs = partial(timed.ask_within, timeout=TIMEOUT)
     return made | {"timeouts": (ours, theirs, timed)}
 
 
 async def at_once(effort: Effort, system: ActorSystem) -> list[Row]:
-    rounds, message = effort.times(10), Get(1)
+    rounds = effort.times(10)
+    message = Get(1)
 
     async def again_and_again(ask: Callable[[Any], Awaitable[Any]]) -> None:
         await asyncio.gather(*[one_by_one(ask, message, rounds) for _ in range(ASKERS)])
@@ -104,18 +107,18 @@ async def at_once(effort: Effort, system: ActorSystem) -> list[Row]:
 
 @program
 def saga(
-    stock: ActorRef[Get], bank: ActorRef[Get], post: ActorRef[Get], mail: ActorRef[Get]
+    stock: ActorRef[Get], bank: ActorRef[Get], post: ActorRef[Get], email: ActorRef[Get]
 ) -> Do[int, Any]:
     """Reserve, pay with retries, then ship and notify at the same time."""
     held = yield from free_ask(stock, Get(1), timeout=TIMEOUT)
     paid = yield from free_ask(bank, Get(held), timeout=TIMEOUT).retry(recurs(ATTEMPTS - 1))
     shipped, sent = yield from gather(
-        [free_ask(post, Get(paid), timeout=TIMEOUT), free_ask(mail, Get(paid), timeout=TIMEOUT)]
+        [free_ask(post, Get(paid), timeout=TIMEOUT), free_ask(email, Get(paid), timeout=TIMEOUT)]
     )
     return shipped + sent
 
 
-async def saga_by_hand(stock: Timed, bank: Timed, post: Timed, mail: Timed) -> int:
+async def saga_by_hand(stock: Timed, bank: Timed, post: Timed, email: Timed) -> int:
     """Do the same with classic actors."""
     held = await stock.ask_within(Get(1), timeout=TIMEOUT)
     failures = 0
@@ -128,13 +131,13 @@ async def saga_by_hand(stock: Timed, bank: Timed, post: Timed, mail: Timed) -> i
             if failures == ATTEMPTS:
                 raise
     shipped, sent = await asyncio.gather(
-        post.ask_within(Get(paid), timeout=TIMEOUT), mail.ask_within(Get(paid), timeout=TIMEOUT)
+        post.ask_within(Get(paid), timeout=TIMEOUT), email.ask_within(Get(paid), timeout=TIMEOUT)
     )
     return int(shipped + sent)
 
 
 async def saga_of_asks(
-    stock: ActorRef[Get], bank: ActorRef[Get], post: ActorRef[Get], mail: ActorRef[Get]
+    stock: ActorRef[Get], bank: ActorRef[Get], post: ActorRef[Get], email: ActorRef[Get]
 ) -> int:
     """Do the same with effactor's actors, but without a program."""
     held = await stock.ask(Get(1), timeout=TIMEOUT)
@@ -148,7 +151,7 @@ async def saga_of_asks(
             if failures == ATTEMPTS:
                 raise
     shipped, sent = await asyncio.gather(
-        post.ask(Get(paid), timeout=TIMEOUT), mail.ask(Get(paid), timeout=TIMEOUT)
+        post.ask(Get(paid), timeout=TIMEOUT), email.ask(Get(paid), timeout=TIMEOUT)
     )
     return shipped + sent
 

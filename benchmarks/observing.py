@@ -59,7 +59,8 @@ def cases(effort: Effort, sides: dict[str, Any]) -> list[Case]:
     Returns:
         The cases `... ask` and `... tell`.
     """
-    n, rounds = effort.times(20_000), effort.times(20)
+    n = effort.times(20_000)
+    rounds = effort.times(20)
     message = Get(1)
 
     def ask(ref: Any) -> Callable[[], Any]:
@@ -98,7 +99,8 @@ async def with_a_second_layer(effort: Effort) -> list[Row]:
     made: list[Row] = []
     for act in ("ask", "tell"):
         for kind, _ in KINDS:
-            ours, bare = f"{kind}, observed {act}", f"{kind}, bare {act}"
+            ours = f"{kind}, observed {act}"
+            bare = f"{kind}, bare {act}"
             what = f"{act}, {kind}, through a second layer of it"
             made.append(overhead(TOPIC, what, measured, ours, bare, 1.25))
     return made
@@ -136,7 +138,9 @@ class Record:
 def by_hand(effort: Effort) -> tuple[Case, ...]:
     """Make the same without actors: a coroutine around another one, three calls of a listener."""
     n = effort.times(20_000)
-    message, receive, clock = Get(1), PassOn().on_receive, asyncio.get_running_loop().time
+    message = Get(1)
+    receive = PassOn().on_receive
+    clock = asyncio.get_running_loop().time
     listen: Callable[[Any], object] = ignore
 
     async def handle(message: Get) -> int:
@@ -171,7 +175,8 @@ def costs(measured: Comparison, observed: str, by_hand: str, target: float) -> l
     made: list[Row] = []
     for act in ("ask", "tell"):
         for kind in ("async def", "def"):
-            with_it, without = f"{kind}, observed {act}", f"{kind}, bare {act}"
+            with_it = f"{kind}, observed {act}"
+            without = f"{kind}, bare {act}"
             cost = measured.seconds(with_it) - measured.seconds(without)
             detail = (
                 f"{cost * NANO:.0f} ns against {least * NANO:.0f} ns; "

@@ -32,7 +32,8 @@ def filled(server: str, events: int) -> str:
     """Return the name of a new topic with small JSON events."""
     kafka: Any = import_module("confluent_kafka")
     admin: Any = import_module("confluent_kafka.admin")
-    name, settings = uuid4().hex, {"bootstrap.servers": server}
+    name = uuid4().hex
+    settings = {"bootstrap.servers": server}
     client = admin.AdminClient(settings)
     client.create_topics([admin.NewTopic(name, 4)])[name].result()
     producer = kafka.Producer({**settings, "partitioner": "murmur2_random"})
@@ -64,14 +65,16 @@ async def rows(effort: Effort) -> list[Row]:
         topics = {size: filled(server.address, size) for size in (many, many // 10)}
         for _ in range(max(1, effort.repetitions // 3)):
             for (work, name), found in results.items():
-                python, size = sys.executable if name == "effactor" else node["PEERS"], sizes[name]
+                python = sys.executable if name == "effactor" else node["PEERS"]
+                size = sizes[name]
                 found.append(sample(python, name, work, server.address, topics[size], size))
 
     def against(work: str, other: str) -> Row:
         runs = {name: results[work, name] for name in ("effactor", other)}
         times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
         ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
-        what, detail = f"{WHAT[work]}, against {other}", f"{ours} against {theirs} events a second"
+        what = f"{WHAT[work]}, against {other}"
+        detail = f"{ours} against {theirs} events a second"
         lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
         ratio = times.ratio(other, "effactor")
         return Row(TOPIC, what, ratio, "x", detail, TARGETS.get((work, other)), lost=lost)

@@ -31,8 +31,8 @@ HOPS: Final = 50
 IDLE: Final = {"effactor": 50_000, "pykka": 1_000, "xoscar": 5_000}
 """How many idle actors are measured: as many as a library can have without trouble."""
 
-PATIENCE: Final = 300.0
-"""Seconds after which the benchmark of one library is given up."""
+TIMEOUT: Final = 300.0
+"""Seconds after which the benchmark of one library is stopped."""
 
 
 def library(name: str) -> Library:
@@ -58,17 +58,22 @@ async def rows(effort: Effort) -> list[Row]:
                 file=sys.stderr,
             )
             continue
-        async with asyncio.timeout(PATIENCE), Effactor() as ours, library(name) as theirs:
+        async with asyncio.timeout(TIMEOUT), Effactor() as ours, library(name) as theirs:
             made += await against(effort, ours, theirs)
     return made
 
 
 async def against(effort: Effort, ours: Library, theirs: Library) -> list[Row]:
-    asks, tells = effort.times(2000), effort.times(5000)
-    many, each, rounds, lives = 50, effort.times(100), effort.times(20), effort.times(500)
+    asks = effort.times(2000)
+    tells = effort.times(5000)
+    many = 50
+    each = effort.times(100)
+    rounds = effort.times(20)
+    lives = effort.times(500)
     cases: list[Case] = []
     for side in (ours, theirs):
-        one, crowd = await side.start(1), await side.start(many)
+        one = await side.start(1)
+        crowd = await side.start(many)
         chain = await side.start_chain(HOPS)
         if await side.ask_chain(chain, 1) != HOPS - 1:
             msg = f"{side.name}: not every actor of the chain was asked"
@@ -141,8 +146,8 @@ def _memory(name: str) -> Row:
     with ProcessPoolExecutor(
         max_workers=1, mp_context=multiprocessing.get_context("spawn"), max_tasks_per_child=1
     ) as processes:
-        ours = processes.submit(_idle, "effactor").result(timeout=PATIENCE)
-        theirs = processes.submit(_idle, name).result(timeout=PATIENCE)
+        ours = processes.submit(_idle, "effactor").result(timeout=TIMEOUT)
+        theirs = processes.submit(_idle, name).result(timeout=TIMEOUT)
     return Row(
         TOPIC,
         f"{name}: memory of an idle actor, with the user's object",

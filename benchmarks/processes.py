@@ -78,7 +78,8 @@ async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
         reader: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
         while count:
             found = await reader.xread({"bare": last}, count=500, block=1000)
-            last, count = found[0][1][-1][0], count - len(found[0][1])
+            last = found[0][1][-1][0]
+            count = count - len(found[0][1])
         await reader.aclose()
 
     async def send_bare(stream: str, *, calls: bool) -> None:
@@ -200,7 +201,8 @@ async def between_processes(effort: Effort, url: str) -> list[Row]:
                     await bare.xadd("requests", {"m": number})
                     last = (await bare.xread({"replies": last}, block=1000))[0][1][0][0]
                     bare_waits.append(time.perf_counter() - began)
-                began, asks = time.perf_counter(), effort.times(5000) // AT_ONCE
+                began = time.perf_counter()
+                asks = effort.times(5000) // AT_ONCE
 
                 async def ask_some(times: int = asks) -> None:
                     for number in range(times):
@@ -212,7 +214,9 @@ async def between_processes(effort: Effort, url: str) -> list[Row]:
     finally:
         child.kill()
         child.communicate()
-    wait, bare_wait, rate = median(waits) * 1000, median(bare_waits) * 1000, median(rates)
+    wait = median(waits) * 1000
+    bare_wait = median(bare_waits) * 1000
+    rate = median(rates)
     detail = "wall-clock time, two processes and the server"
     return [
         Row(TOPIC, "ask another process, median", wait, "ms", detail, 1.0, at_least=False),

@@ -91,7 +91,7 @@ class Waits(Message[None]):
     """Is not replied to before the end of the measurement."""
 
 
-class Patient(Actor[Waits]):
+class Blocked(Actor[Waits]):
     """Its asker waits, with a timeout."""
 
     def __init__(self, end: asyncio.Event) -> None:
@@ -104,9 +104,12 @@ class Patient(Actor[Waits]):
 
 async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
     n = effort.times(10_000)
-    message, end = Get(1), asyncio.Event()
-    awaited, plain, other = await system.spawn(Awaited), await system.spawn(Plain), classic_direct()
-    patient = await system.spawn(lambda: Patient(end))
+    message = Get(1)
+    end = asyncio.Event()
+    awaited = await system.spawn(Awaited)
+    plain = await system.spawn(Plain)
+    other = classic_direct()
+    blocked = await system.spawn(lambda: Blocked(end))
 
     async def ours(ask: Callable[..., Awaitable[Any]]) -> None:
         for _ in range(n):
@@ -118,7 +121,7 @@ async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
                 await other.ask(message)
 
     async def beside(ask: Callable[..., Awaitable[Any]]) -> None:
-        pending = asyncio.ensure_future(patient.ask(Waits(), timeout=3600))
+        pending = asyncio.ensure_future(blocked.ask(Waits(), timeout=3600))
         await asyncio.sleep(0)
         await one_by_one(ask, message, n)
         end.set()
@@ -148,8 +151,10 @@ async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
 
 
 async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
-    n, rounds = effort.times(10_000), effort.times(10)
-    message, get = Get(1), AwaitedState().get
+    n = effort.times(10_000)
+    rounds = effort.times(10)
+    message = Get(1)
+    get = AwaitedState().get
     kinds: dict[str, tuple[Any, ClassicActor, float, float]] = {
         "MemoryMailbox(1000)": (
             await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM)),

@@ -148,7 +148,8 @@ class Fork(Actor[Pick | PutBack]):
 
     @handler
     def pick(self, message: Pick) -> bool:
-        picked, self.free = self.free, False
+        picked = self.free
+        self.free = False
         return picked
 
     @handler

@@ -91,7 +91,9 @@ async def to_one(effort: Effort, system: ActorSystem) -> list[Row]:
 
 
 async def to_many(effort: Effort, system: ActorSystem) -> list[Row]:
-    actors, each = 1000, 100  # in a quick run too: the ratio depends on how many
+    # in a quick run too: the ratio depends on how many
+    actors = 1000
+    each = 100
     message = Get(1)
     made = await crowds(system, actors)
 

@@ -71,7 +71,8 @@ async def rows(effort: Effort) -> list[Row]:
 async def hops(effort: Effort, burst: int) -> Comparison:
     """Compare topics with a hop over a queue."""
     rounds = effort.times(20_000) // burst
-    counting, message = Counting(), Get(1)
+    counting = Counting()
+    message = Get(1)
     queue: asyncio.Queue[Get] = asyncio.Queue()
 
     async def take() -> None:

@@ -35,8 +35,10 @@ async def _async_count(steps: int) -> int:
     return steps
 
 
-_step, _async_step = DBOS.step()(_nothing), DBOS.step()(_async_nothing)
-_workflow, _async_workflow = DBOS.workflow()(_count), DBOS.workflow()(_async_count)
+_step = DBOS.step()(_nothing)
+_async_step = DBOS.step()(_async_nothing)
+_workflow = DBOS.workflow()(_count)
+_async_workflow = DBOS.workflow()(_async_count)
 
 
 @contextmanager

@@ -14,8 +14,8 @@ from benchmarks.libraries import Library
 # By name: it is in the group `bench` only, and type checkers need not find it.
 pykka: Any = import_module("pykka")
 
-PATIENCE: Final = 60.0
-"""Seconds after which a benchmark is given up."""
+TIMEOUT: Final = 60.0
+"""Seconds after which a benchmark is stopped."""
 
 
 class Counting(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
@@ -58,11 +58,11 @@ class Pykka(Library):
     @override
     async def stop(self, actors: Sequence[Any]) -> None:
         for stopping in [actor.stop(block=False) for actor in actors]:
-            stopping.get(timeout=PATIENCE)
+            stopping.get(timeout=TIMEOUT)
 
     @override
     async def __aexit__(self, *_: object) -> None:
-        pykka.ActorRegistry.stop_all(timeout=PATIENCE)
+        pykka.ActorRegistry.stop_all(timeout=TIMEOUT)
 
     @override
     async def ask(self, actor: Any, times: int) -> None:
@@ -72,7 +72,8 @@ class Pykka(Library):
 
     @override
     async def ask_chain(self, first: Any, times: int) -> int:
-        message, answer = Hop(), 0
+        message = Hop()
+        answer = 0
         for _ in range(times):
             answer = first.ask(message)
         return answer
@@ -88,7 +89,7 @@ class Pykka(Library):
 
     @override
     async def handled(self, actors: Sequence[Any]) -> int:
-        return sum(actor.ask(Handled(), timeout=PATIENCE) for actor in actors)
+        return sum(actor.ask(Handled(), timeout=TIMEOUT) for actor in actors)
 
     @override
     async def live_and_die(self, count: int) -> None:

@@ -96,7 +96,8 @@ class Xoscar(Library):
 
     @override
     async def ask_chain(self, first: Any, times: int) -> int:
-        message, answer = Hop(), 0
+        message = Hop()
+        answer = 0
         for _ in range(times):
             answer = await first.hop(message)
         return answer

@@ -220,7 +220,7 @@ async def session(*, wait: bool) -> None:
     await asyncio.sleep(0.003)
     if talking.cancel():
         await asyncio.wait([talking])
-        assert talking.cancelled(), "the session went on after it was cancelled"
+        assert talking.cancelled(), "the session continued after it was cancelled"
 
 
 async def swallowed_cancel() -> None:
@@ -247,7 +247,7 @@ async def call(*, careful: bool) -> None:
         await asyncio.sleep(0.001)
         if careful and (1 not in waiting or waiting[1].done()):
             return
-        # Bug: whoever asked may have given up.
+        # Bug: the asker may have been cancelled.
         waiting[1].set_result("yes")
 
     await asyncio.gather(ask(), listen())
@@ -305,7 +305,7 @@ BUGS = (
     ),
     Bug(
         "connection_for_nobody",
-        "a connection is handed to a task that is cancelled before it goes on",
+        "a connection is handed to a task that is cancelled before it resumes",
         "cancellation of acquire, a recurring report against pools and semaphores",
         "behavioural deadlock",
         None,

@@ -24,7 +24,7 @@ class Buffer:
 
     async def take(self) -> str:
         async with self.changed:
-            # Bug: another may take the item before the one that was woken goes on.
+            # Bug: another may take the item before the one that was woken resumes.
             if not self.items:
                 await self.changed.wait()
             return self.items.pop()
@@ -64,18 +64,18 @@ async def stolen_item_fixed() -> None:
 
 
 async def post(*, everybody: bool) -> None:
-    letters: list[str] = []
+    parcels: list[str] = []
     arrived = asyncio.Condition()
 
     async def fetch(name: str) -> None:
         await asyncio.sleep(0)
         async with arrived:
-            await arrived.wait_for(lambda: name in letters)
+            await arrived.wait_for(lambda: name in parcels)
 
     async def deliver(name: str) -> None:
         async with arrived:
-            letters.append(name)
-            # Bug: `notify` may wake one who waits for another letter.
+            parcels.append(name)
+            # Bug: `notify` may wake one who waits for another parcel.
             arrived.notify(2 if everybody else 1)
 
     async def postman() -> None:
@@ -218,7 +218,7 @@ async def leaked_semaphore_fixed() -> None:
 # ---------------------------------------------------------------- the end of a queue
 
 
-async def export(*, patient: bool) -> None:
+async def export(*, waits_for_room: bool) -> None:
     rows: asyncio.Queue[str | None] = asyncio.Queue(maxsize=1)
 
     async def write() -> None:
@@ -228,7 +228,7 @@ async def export(*, patient: bool) -> None:
     async def read() -> None:
         await rows.put("a row")
         await asyncio.sleep(0)
-        if patient:
+        if waits_for_room:
             await rows.put(None)
             return
         # Bug: without the end, the writer waits for ever.
@@ -239,11 +239,11 @@ async def export(*, patient: bool) -> None:
 
 
 async def lost_sentinel() -> None:
-    await export(patient=False)
+    await export(waits_for_room=False)
 
 
 async def lost_sentinel_fixed() -> None:
-    await export(patient=True)
+    await export(waits_for_room=True)
 
 
 # ---------------------------------------------------------------- two workers, one job

@@ -226,7 +226,8 @@ class Teller(Actor[Lookup], reentrant=True):
 def closing_over_sender(sim: Simulation, *, captures: bool = False) -> None:
     account = sim.spawn(Cell, "account")
     teller = sim.spawn(partial(Teller, account, captures=captures), "teller")
-    ann, ben = sim.spawn(Cell, "ann"), sim.spawn(Cell, "ben")
+    ann = sim.spawn(Cell, "ann")
+    ben = sim.spawn(Cell, "ben")
     sim.run_all([free_tell(teller, Lookup(ann, 1)), free_tell(teller, Lookup(ben, 1))])
     sim.settle()
     assert sim.actor(ann).value > 0, "ann's reply went to ben"

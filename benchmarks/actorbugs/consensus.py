@@ -269,7 +269,8 @@ def wave(machines: list[MachineRef]) -> Do[tuple[int, int], AskFailed]:
     sent = received = 0
     for machine in machines:
         counts = yield from free_ask(machine, Count())
-        sent, received = sent + counts[0], received + counts[1]
+        sent = sent + counts[0]
+        received = received + counts[1]
     return sent, received
 
 

@@ -230,26 +230,26 @@ class Permit(Actor[Acquire | Release]):
 
 
 @program
-def impatient(permit: ActorRef[Acquire | Release], *, gives_back: bool) -> Do[None, AskFailed]:
+def hasty(permit: ActorRef[Acquire | Release], *, gives_back: bool) -> Do[None, AskFailed]:
     try:
-        yield from free_ask(permit, Acquire("impatient"), timeout=1)
+        yield from free_ask(permit, Acquire("hasty"), timeout=1)
     except AskTimeout:
         # Bug: "no reply in time" is not "not granted": the reply may be on its way.
         if gives_back:
-            yield from free_tell(permit, Release("impatient"))
+            yield from free_tell(permit, Release("hasty"))
         return
-    yield from free_tell(permit, Release("impatient"))
+    yield from free_tell(permit, Release("hasty"))
 
 
 @program
-def patient(permit: ActorRef[Acquire | Release]) -> Do[None, AskFailed]:
-    yield from free_ask(permit, Acquire("patient"))
-    yield from free_tell(permit, Release("patient"))
+def steady(permit: ActorRef[Acquire | Release]) -> Do[None, AskFailed]:
+    yield from free_ask(permit, Acquire("steady"))
+    yield from free_tell(permit, Release("steady"))
 
 
 def leaked_permit(sim: Simulation, *, gives_back: bool = False) -> None:
     permit = sim.spawn(Permit, "permit")
-    sim.run_all([impatient(permit, gives_back=gives_back), patient(permit)])
+    sim.run_all([hasty(permit, gives_back=gives_back), steady(permit)])
 
 
 def leaked_permit_fixed(sim: Simulation) -> None:
@@ -299,7 +299,7 @@ BUGS = (
     ),
     Bug(
         "leaked_permit",
-        "a permit is granted to somebody who has given up",
+        "a permit is granted to somebody whose ask has timed out",
         "cancellation of acquire, a recurring report against pools and semaphores",
         "behavioural deadlock",
         None,

@@ -436,7 +436,8 @@ def recorded(journal: ActorRef[Record], step: str, work: CellRef) -> Do[int, Ask
 def _workflow(sim: Simulation) -> tuple[list[int], list[Record]]:
     """Run two steps at once; answer their results, and the journal to resume from."""
     journal = sim.spawn(Journal, "journal")
-    stock, price = sim.spawn(partial(Cell, 3), "stock"), sim.spawn(partial(Cell, 90), "price")
+    stock = sim.spawn(partial(Cell, 3), "stock")
+    price = sim.spawn(partial(Cell, 90), "price")
     steps = gather([recorded(journal, "stock", stock), recorded(journal, "price", price)])
     return list(sim.run(steps)), sim.actor(journal).entries
 

@@ -29,8 +29,8 @@ from effactor.interpreters import explore
 JITTER = 0.01
 """Seconds by which a sleep may last longer: the default of effactor's simulator."""
 
-PATIENCE = 60.0
-"""Seconds after which a search is given up."""
+TIMEOUT = 60.0
+"""Seconds after which a search is stopped."""
 
 
 def with_effactor(test: Scenario, first: int, limit: int) -> tuple[bool, int]:
@@ -72,7 +72,7 @@ class Search:
     """What one tool did with one test.
 
     Attributes:
-        failed: Whether a schedule failed; None if the tool was stopped after `PATIENCE` seconds.
+        failed: Whether a schedule failed; None if the tool was stopped after `TIMEOUT` seconds.
         schedules: How many were run.
         milliseconds: Of processor time, for each of them.
     """
@@ -98,7 +98,7 @@ def search(tool: str, test: Scenario, first: int, limit: int) -> Search:
     process.start()
     there.close()
     try:
-        return here.recv() if here.poll(PATIENCE) else Search(None, limit, 0)
+        return here.recv() if here.poll(TIMEOUT) else Search(None, limit, 0)
     finally:
         process.kill()
         process.join()

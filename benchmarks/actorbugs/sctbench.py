@@ -35,12 +35,14 @@ def check_both(a: CellRef, b: CellRef) -> Do[None, AskFailed]:
 
 
 def reorder(sim: Simulation) -> None:
-    a, b = sim.spawn(Cell, "a"), sim.spawn(Cell, "b")
+    a = sim.spawn(Cell, "a")
+    b = sim.spawn(Cell, "b")
     sim.run_all([set_both(a, b), set_both(a, b), check_both(a, b)])
 
 
 def reorder_fixed(sim: Simulation) -> None:
-    a, b = sim.spawn(Cell, "a"), sim.spawn(Cell, "b")
+    a = sim.spawn(Cell, "a")
+    b = sim.spawn(Cell, "b")
     threads = [set_both(a, b), set_both(a, b), check_both(a, b)]
     sim.run_all([LOCK.with_permit(thread) for thread in threads])
 
@@ -66,12 +68,14 @@ def read_stages(one: CellRef, two: CellRef) -> Do[None, AskFailed]:
 
 
 def two_stage(sim: Simulation) -> None:
-    one, two = sim.spawn(Cell, "one"), sim.spawn(Cell, "two")
+    one = sim.spawn(Cell, "one")
+    two = sim.spawn(Cell, "two")
     sim.run_all([write_stages(one, two), read_stages(one, two)])
 
 
 def two_stage_fixed(sim: Simulation) -> None:
-    one, two = sim.spawn(Cell, "one"), sim.spawn(Cell, "two")
+    one = sim.spawn(Cell, "one")
+    two = sim.spawn(Cell, "two")
     sim.run_all([LOCK.with_permit(thread(one, two)) for thread in (write_stages, read_stages)])
 
 
@@ -116,7 +120,8 @@ def token_ring(sim: Simulation) -> None:
 
 def token_ring_fixed(sim: Simulation) -> None:
     x1, x2, x3 = (sim.spawn(Cell, name) for name in ("x1", "x2", "x3"))
-    first, second = Deferred[None](name="first"), Deferred[None](name="second")
+    first = Deferred[None](name="first")
+    second = Deferred[None](name="second")
     threads: list[Program[object, AskFailed]] = [
         free_ask(x1, Add(1)).then(first.succeed(None)),
         first.get().then(copy(x1, x2)).then(second.succeed(None)),
@@ -170,7 +175,8 @@ def stop_driver(stopping: CellRef, pending: CellRef, stopped: CellRef) -> Do[Non
 
 
 def _driver(sim: Simulation) -> tuple[CellRef, CellRef, CellRef]:
-    stopping, stopped = sim.spawn(Cell, "stopping"), sim.spawn(Cell, "stopped")
+    stopping = sim.spawn(Cell, "stopping")
+    stopped = sim.spawn(Cell, "stopped")
     return stopping, sim.spawn(partial(Cell, 1), "pending"), stopped
 
 
@@ -227,13 +233,15 @@ def claim_and_steal(head: CellRef, tail: CellRef) -> Do[int | None, AskFailed]:
 
 
 def work_stealing(sim: Simulation) -> None:
-    head, tail = sim.spawn(Cell, "head"), sim.spawn(partial(Cell, 1), "tail")
+    head = sim.spawn(Cell, "head")
+    tail = sim.spawn(partial(Cell, 1), "tail")
     taken = sim.run_all([pop(head, tail), LOCK.with_permit(look_and_steal(head, tail))])
     assert taken.count(0) == 1, f"of one item, {taken} are taken"
 
 
 def work_stealing_fixed(sim: Simulation) -> None:
-    head, tail = sim.spawn(Cell, "head"), sim.spawn(partial(Cell, 1), "tail")
+    head = sim.spawn(Cell, "head")
+    tail = sim.spawn(partial(Cell, 1), "tail")
     taken = sim.run_all([pop(head, tail), LOCK.with_permit(claim_and_steal(head, tail))])
     assert taken.count(0) == 1, f"of one item, {taken} are taken"
 

@@ -94,7 +94,7 @@ def search(task: Task) -> Search:
 
 
 def _speed(bug: Bug, strategy: str) -> float:
-    # The twin's, because a search that finds something goes on to shrink it.
+    # The twin's, because a search that finds something also shrinks it.
     speeds: list[float] = []
     for seed in range(5):
         begin = time.process_time()

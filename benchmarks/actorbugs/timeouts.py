@@ -271,11 +271,11 @@ class Lease(Message[int]):
 
 
 @dataclass(frozen=True, slots=True)
-class GiveUp:
+class EndLease:
     token: int
 
 
-class LeaseOffice(Actor[Lease | GiveUp]):
+class LeaseOffice(Actor[Lease | EndLease]):
     """Lends one lease at a time, for ten seconds."""
 
     def __init__(self) -> None:
@@ -288,11 +288,11 @@ class LeaseOffice(Actor[Lease | GiveUp]):
             return stash()
         self.is_lent = True
         self.token += 1
-        self.context.schedule_once(10.0, GiveUp(self.token))
+        self.context.schedule_once(10.0, EndLease(self.token))
         return pure(self.token)
 
     @handler
-    def give_up(self, message: GiveUp) -> Program[object]:
+    def end_lease(self, message: EndLease) -> Program[object]:
         if message.token == self.token:
             self.is_lent = False
             return unstash_all()
@@ -335,11 +335,13 @@ class File(Actor[Load | Save]):
 
 
 @program
-def add_line(office: ActorRef[Lease | GiveUp], file: ActorRef[Load | Save]) -> Do[bool, AskFailed]:
+def add_line(
+    office: ActorRef[Lease | EndLease], file: ActorRef[Load | Save]
+) -> Do[bool, AskFailed]:
     token = yield from free_ask(office, Lease())
     lines = yield from free_ask(file, Load(token))
     saved = yield from free_ask(file, Save(token, lines + 1)).attempt()
-    yield from free_tell(office, GiveUp(token))
+    yield from free_tell(office, EndLease(token))
     return saved.map(lambda _: True).value_or(False)  # noqa: FBT003
 
 

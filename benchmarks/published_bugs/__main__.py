@@ -25,7 +25,7 @@ from benchmarks.published_bugs.searching import TOOLS
 
 ROOT: Final = Path(__file__).parents[2]
 EVERYWHERE: Final = ("detangle==0.1.0", "returns", "typing-extensions")
-PATIENCE: Final = 300
+TIMEOUT: Final = 300
 """Seconds for the searches of one tool in one release."""
 
 
@@ -97,7 +97,7 @@ def search(
         [python, "-m", "benchmarks.published_bugs.searching", *arguments],
         env=os.environ | {"PYTHONPATH": f"{ROOT}{os.pathsep}{ROOT / 'interpreters'}"},
         text=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
     )
     found = [Search(*json.loads(line)) for line in lines.splitlines()]
     for one in found:

@@ -23,7 +23,7 @@ SPINNING: Final = 0.2
 """Seconds of processor time after which one run counts as an endless loop."""
 
 
-async def one_may_give_up(cancel: Cancel, *jobs: Coroutine[Any, Any, None]) -> None:
+async def one_may_be_cancelled(cancel: Cancel, *jobs: Coroutine[Any, Any, None]) -> None:
     """Run jobs concurrently. Any one of them may be cancelled, and the others must succeed."""
     tasks = [asyncio.create_task(job) for job in jobs]
     chosen = random.choice(tasks)
@@ -50,7 +50,8 @@ def no_endless_loop() -> Generator[None]:
 
 
 async def close_code(aiohttp: Any, _: Cancel) -> None:
-    web, code = aiohttp.web, 4001
+    web = aiohttp.web
+    code = 4001
     closers: list[asyncio.Task[None]] = []
 
     async def close_later(connection: Any) -> None:
@@ -108,7 +109,7 @@ async def stays_usable(guard: Any, cancel: Cancel) -> None:
             async with guard:
                 await work()
 
-    await one_may_give_up(cancel, use(), use(), use())
+    await one_may_be_cancelled(cancel, use(), use(), use())
     await use()
 
 
@@ -153,12 +154,13 @@ async def http_pool(httpcore: Any, cancel: Cancel) -> None:
             response = await pool.request("GET", f"http://{HOST}:{port}/")
             assert response.content == b"ok"
 
-        await one_may_give_up(cancel, get(), get(), get())
+        await one_may_be_cancelled(cancel, get(), get(), get())
         await get()
 
 
 async def joined_queue(janus: Any, _: Cancel) -> None:
-    queue, jobs = janus.Queue(), range(2)
+    queue = janus.Queue()
+    jobs = range(2)
 
     async def produce() -> None:
         for job in jobs:
@@ -184,7 +186,7 @@ async def database_pool(psycopg_pool: Any, cancel: Cancel) -> None:
             await work()
 
     async with pool:
-        await one_may_give_up(cancel, query(), query(), query())
+        await one_may_be_cancelled(cancel, query(), query(), query())
         await query()
 
 
@@ -196,7 +198,7 @@ async def own_reply(redis: Any, cancel: Cancel) -> None:
                 value = await client.get(key)
                 assert value == key, f"asked for {key!r}, got {value!r}"
 
-        await one_may_give_up(cancel, get(b"a"), get(b"b"))
+        await one_may_be_cancelled(cancel, get(b"a"), get(b"b"))
         await get(b"c")
 
 

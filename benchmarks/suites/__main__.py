@@ -31,7 +31,7 @@ ROOT: Final = Path(__file__).parents[2]
 EVERYWHERE: Final = ("pytest==9.2.0", "returns", "typing-extensions")
 BUDGET: Final = 0.25
 """Seconds for the schedules of one test."""
-PATIENCE: Final = 300
+TIMEOUT: Final = 300
 """Seconds for one run of a suite."""
 
 RED: Final = "turned red"
@@ -86,11 +86,11 @@ def run(suite: Suite, folder: Path, name: str, *options: str) -> dict[str, dict[
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                timeout=PATIENCE,
+                timeout=TIMEOUT,
                 check=False,
             )
         except subprocess.TimeoutExpired:
-            print(f"{suite.name}: stopped after {PATIENCE} s, see {log.name}", file=sys.stderr)
+            print(f"{suite.name}: stopped after {TIMEOUT} s, see {log.name}", file=sys.stderr)
     tests: dict[str, dict[str, Any]] = {}
     for line in map(json.loads, outcomes.read_text(encoding="utf-8").splitlines()):
         if tests.setdefault(line["test"], line)["outcome"] == "passed":

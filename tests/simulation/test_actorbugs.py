@@ -216,7 +216,7 @@ def test_tools_are_compared_and_one_that_hangs_is_stopped(
     def hang(_test: object, _first: int, _limit: int) -> tuple[bool, int]:
         return threading.Event().wait(), 1
 
-    monkeypatch.setattr(peers, "PATIENCE", 0)
+    monkeypatch.setattr(peers, "TIMEOUT", 0)
     monkeypatch.setitem(peers.TOOLS, "effactor", hang)
     assert peers.main(few) == 1
     _, _, row, complete, passed, _ = capsys.readouterr().out.splitlines()
