@@ -76,18 +76,18 @@ class Server(Actor[Request]):
 
 
 class Client(Actor[Begin | Reply | Retry]):
-    def __init__(self, server: ActorRef[Request], *, tries: int) -> None:
+    def __init__(self, server: ActorRef[Request], *, attempts: int) -> None:
         self.server = server
-        self.tries = tries
+        self.attempts = attempts
         self.is_done = False
 
     @handler
     def begin(self, message: Begin | Retry) -> None:
-        if self.is_done or not self.tries:
+        if self.is_done or not self.attempts:
             return
-        self.tries -= 1
+        self.attempts -= 1
         self.server.tell_nowait(Request(self.context.self_ref))
-        if self.tries:
+        if self.attempts:
             # Bug: whoever tries only once waits for ever if that one is lost.
             self.context.schedule_once(1.0, Retry())
 
@@ -96,16 +96,16 @@ class Client(Actor[Begin | Reply | Retry]):
         self.is_done = True
 
 
-def lost_request(sim: Simulation, *, tries: int = 1) -> None:
+def lost_request(sim: Simulation, *, attempts: int = 1) -> None:
     server = sim.spawn(Server, "server")
-    client = sim.spawn(partial(Client, server, tries=tries), "client")
+    client = sim.spawn(partial(Client, server, attempts=attempts), "client")
     sim.run(free_tell(client, Begin()))
     sim.settle()
     assert sim.actor(client).is_done, "the client waits for ever"
 
 
 def lost_request_fixed(sim: Simulation) -> None:
-    lost_request(sim, tries=2)  # the network loses one message
+    lost_request(sim, attempts=2)  # the network loses one message
 
 
 # ---------------------------------------------------------------- an update out of order

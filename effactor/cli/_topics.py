@@ -18,7 +18,7 @@ from effactor.stream_agents._app import App
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics._broker import Broker, StoredLetter
+    from effactor.topics._broker import Broker, StoredDeadLetter
 
 _URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
 SERVER: Final = (
@@ -114,7 +114,7 @@ def _run(verb: str, names: Any, group: str | None, *, as_json: bool, **server: s
         raise WrongInput(one_line(f"{len(refused)} left: {refused[0]}", 1_000))
 
 
-def _row(letter: StoredLetter) -> dict[str, Any]:
+def _row(letter: StoredDeadLetter) -> dict[str, Any]:
     row = {name: getattr(letter, name) for name in ("id", "topic", "group", "key", "reason")}
     kind, text = letter.message.type_name, letter.message.data.decode(errors="backslashreplace")
     return row | {"time": letter.time.isoformat(), "type": kind, "message": text}

@@ -25,7 +25,7 @@ from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import PAUSE, TRIES, check_tries
+from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, check_attempts
 
 if TYPE_CHECKING:
     from collections.abc import (
@@ -53,7 +53,7 @@ class AgentOptions(TypedDict, total=False):
     name: str | None
     concurrency: int
     sink: Iterable[Any]
-    tries: int
+    max_attempts: int
     pause: Schedule[Any]
 
 
@@ -163,7 +163,7 @@ class App:
         name: str | None = None,
         concurrency: int = 1,
         sink: Iterable[Any] = (),
-        tries: int = TRIES,
+        max_attempts: int = MAX_ATTEMPTS,
         pause: Schedule[Any] = PAUSE,
     ) -> Definition[Any]:
         """Make an agent from an async function that takes a stream of events.
@@ -186,8 +186,8 @@ class App:
                 and cannot use `group_by` and `through`.
             sink: Receivers of each yielded value, called one after another: functions, `def` or
                 `async def`, topics and other agents.
-            tries: The maximum number of tries for an event, as in a `Subscription`.
-            pause: The pauses between the tries, as in a `Subscription`.
+            max_attempts: The maximum number of attempts for an event, as in a `Subscription`.
+            pause: The pauses between the attempts, as in a `Subscription`.
 
         Raises:
             TypeError: If there are sinks, and the function never yields.
@@ -196,8 +196,8 @@ class App:
         what = "the result of app.topic(...); without a topic, write @app.agent()"
         check_type("app.agent", "topic", topic, AppTopic | None, what)
         count("app.agent", "concurrency", concurrency)
-        check_tries("app.agent", tries, pause)
-        rules = {"tries": tries, "pause": pause}
+        check_attempts("app.agent", max_attempts, pause)
+        rules = {"max_attempts": max_attempts, "pause": pause}
 
         def define(function: Any) -> StreamAgent[Any, Any]:
             own = name or self.name_of(function)
@@ -335,7 +335,7 @@ class App:
     async def test_context(self) -> AsyncGenerator[Self]:
         """Run the agents in a test, with a broker in memory, without the tasks and timers.
 
-        A pause between two tries of an event takes at most 0.1 seconds.
+        A pause between two attempts of an event takes at most 0.1 seconds.
         """
         await self._start(None, [])
         self.connected().longest_pause = 0.1

@@ -6,7 +6,7 @@ What follows a failure depends on the events that the function had taken and not
 - One: its sender gets the error. Without a sender it comes again, until it is a dead letter.
   If `on_window_close` has failed, that window is given up instead, and the event comes again.
 - None: the function cannot start, perhaps for want of its database. It is called again for ever.
-  Only errors of the broker use up the tries, because a member that it has ended never recovers.
+  Only errors of the broker use up the attempts, because a member that it has ended never recovers.
   `OutOfOrder` ends the agent at once.
 """
 
@@ -60,7 +60,7 @@ class Attempts:
     function: Callable[[], Awaitable[None]]
     why: str = ""  # why it has ended for good, unless that was the end of its app
     _failed_at: object = None  # the event of the last failure, or how many were handled before it
-    _tries: Any = None  # since then
+    _attempts: Any = None  # since then
     _pause: float = 0.0
 
     async def run(self) -> None:
@@ -116,18 +116,22 @@ class Attempts:
             return
         first = events[0][1].id_of(events[0][2]) if events else intake.handled
         if self._failed_at != first:
-            self._failed_at, self._tries, self._pause = first, intake.tries(), _FIRST_PAUSE / 2
+            self._failed_at, self._attempts, self._pause = (
+                first,
+                intake.attempts(),
+                _FIRST_PAUSE / 2,
+            )
         longest = intake.topic.app.connected().longest_pause
         is_final = isinstance(error, WrongTime | OutOfOrder)
         if events or is_final or error is intake.broken or longest != inf:  # a test is to end
             what = f"handling {first}" if events else "its function"
-            seconds = self._tries.failed(self.name, what, error)
+            seconds = self._attempts.failed(self.name, what, error)
         else:
             seconds = self._pause = min(2 * self._pause, _LONGEST_PAUSE)
             text = "%s: its function failed, and is called again in %g s: %s"
             log.warning(text, self.name, seconds, quoted(error), exc_info=error)
         if seconds is not None and not is_final:
-            if await self._tries.member.pause(min(seconds, longest), intake.go_back) and events:
+            if await self._attempts.member.pause(min(seconds, longest), intake.go_back) and events:
                 events[0][0].again(*events[0][1:])
             intake.go_back()
             return
@@ -135,7 +139,7 @@ class Attempts:
             raise error
         self._failed_at = None  # the event keeps its id if it is sent again
         if isinstance(error, WindowFailed):
-            error.give_up()
+            error.dead_letter()
             intake.go_back()
         else:
-            intake.give_up(self.name, self._tries.reason)
+            intake.dead_letter(self.name, self._attempts.reason)

@@ -206,10 +206,10 @@ class Changes(Handling):
         member, batch, number = self._place
         if self.unreported:
             reason = "; ".join(self.unreported)
-            member.give_up(batch, number, self.event, self.intake.group, reason)
+            member.dead_letter(batch, number, self.event, self.intake.group, reason)
         if self.late is not None:
             reason = "it is late: its windows have closed"
-            member.give_up(batch, number, self.event, f"table {self.late.name}", reason, LATE)
+            member.dead_letter(batch, number, self.event, f"table {self.late.name}", reason, LATE)
 
     def _reporting(self) -> list[Windowed]:
         return [store for store in self.timings if store.on_close and store.closes(self)]

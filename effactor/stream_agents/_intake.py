@@ -94,7 +94,7 @@ class Intake:
     Args:
         group: Name of the group; None for one of its own, which ends with it.
         kept: Whether it outlives the loops over it, because their code may fail and go on.
-        rules: The options `tries` and `pause` of a `Subscription`.
+        rules: The options `max_attempts` and `pause` of a `Subscription`.
     """
 
     def __init__(
@@ -222,7 +222,7 @@ class Intake:
             return
         reading = self._reading
         assert reading is not None
-        start, end, tries = reading.start, reading.end, reading.batch.tries
+        start, end, attempts = reading.start, reading.end, reading.batch.attempts
         while self.taken < end and self._reading is reading and not self.is_over:
             if self._finishing:
                 return
@@ -232,7 +232,7 @@ class Intake:
                 self.skip()
                 continue
             (message,) = opened
-            if tries and self.taken == start + 1 and self._is_given_up(reading, message):
+            if attempts and self.taken == start + 1 and self._is_dead_lettered(reading, message):
                 continue
             if self.listed.size:
                 self.listed.last = message
@@ -282,21 +282,21 @@ class Intake:
             self.asks.waiting[self.taken] = message
         if message.error is not None or message.dropped:
             reason = f"an agent sent no reply: {message.dropped or quoted(message.error)}"
-            member.give_up(batch, number, message.value, name, reason)
+            member.dead_letter(batch, number, message.value, name, reason)
             return ()
         try:
             return (self.system.topics.decode(member.rules.topics, message.value),)
         except Undecodable as error:
             self.asks.refuse(self.taken, str(error))
-            member.give_up(batch, number, message.value, name, str(error), UNDECODABLE)
+            member.dead_letter(batch, number, message.value, name, str(error), UNDECODABLE)
             return ()
 
-    def _is_given_up(self, reading: Taken, message: Any) -> bool:
+    def _is_dead_lettered(self, reading: Taken, message: Any) -> bool:
         """Make a dead letter of the first event of a batch if too many members have left it."""
         batch = reading.batch
-        if not reading.member.is_given_up(batch, message):
+        if not reading.member.is_dead_lettered(batch, message):
             return False
-        reason = f"{batch.tries} workers received the event, and none of them handled it"
+        reason = f"{batch.attempts} workers received the event, and none of them handled it"
         self.asks.refuse(self.taken, reason)
         self.skip()
         # The next event may take longer than the lease, and this one come again.
@@ -337,7 +337,7 @@ class Intake:
                 self.acknowledge(self.taken)
             except Exception as error:  # the function may catch it, and would get it for ever
                 self.fail(error)
-                self.give_up(self.group, partial("{1} failed with {0}".format, quoted(error)))
+                self.dead_letter(self.group, partial("{1} failed with {0}".format, quoted(error)))
         return self
 
     # ------------------------------------------------------------ what has been handled
@@ -427,11 +427,11 @@ class Intake:
             self.asks.refuse(number, error=error)
         return everybody
 
-    def give_up(self, target: str, reason: Callable[[str], str]) -> None:
+    def dead_letter(self, target: str, reason: Callable[[str], str]) -> None:
         """Make dead letters of the events that have failed; *reason* gets the id of each."""
         for member, batch, number in self.unhandled():
             why = reason(batch.id_of(number))
-            member.give_up(batch, number, batch.messages[number][0], target, why)
+            member.dead_letter(batch, number, batch.messages[number][0], target, why)
         self.acknowledge(self.taken, at_once=True)
 
     def _forget(self, error: Exception | None = None) -> None:
@@ -459,11 +459,11 @@ class Intake:
             if self.handled <= each.start + number < self.taken
         ]
 
-    def tries(self) -> Any:
-        """Begin to count the tries of the first event that is not handled."""
+    def attempts(self) -> Any:
+        """Begin to count the attempts of the first event that is not handled."""
         first = self._open[0] if self._open else None
-        before = first.batch.tries if first and first.start == self.handled else 0
-        return self._members[0].tries(before)
+        before = first.batch.attempts if first and first.start == self.handled else 0
+        return self._members[0].attempts(before)
 
     # ------------------------------------------------------------ the end
 

@@ -51,7 +51,7 @@ class AppSystem:
             app.on_system(self.system.public)
         self.has_begun: bool = False  # if not, it only asks others
         self.is_stopping: bool = False
-        self.longest_pause: float = inf  # between two tries of an event
+        self.longest_pause: float = inf  # between two attempts of an event
         self.instances: list[Instance] = []  # of the agents
         self.ended: ActorStopped | None = None  # about the first agent that has ended for good
         self._app = app

@@ -69,7 +69,7 @@ class WrongTime(ValueError):
 class WindowFailed(Exception):
     """`on_window_close` has raised its cause. After the last try, only the window is given up."""
 
-    give_up: Callable[[], None]
+    dead_letter: Callable[[], None]
 
 
 class TimedStore(TableStore, ABC):
@@ -229,7 +229,7 @@ class Windowed(TimedStore):
         # The keys of the changelog, by the key of the table and by partition.
         self._by_key: dict[Key, dict[datetime, Key]] = {}
         self._by_start: defaultdict[int, dict[datetime, dict[Key, Key]]] = defaultdict(dict)
-        self.given_up: dict[Key, str] = {}  # why, for windows whose `on_close` has had its tries
+        self.given_up: dict[Key, str] = {}  # why, for windows whose `on_close` has had its attempts
         self._shown = _NEVER  # the oldest start in `_by_key`, for windows of the world's time
 
     @property
@@ -358,7 +358,7 @@ class Windowed(TimedStore):
             except Exception as error:
                 call = f"on_window_close({quoted(key)}, {start}, {quoted(value)})"
                 failed = WindowFailed(f"{self.where}: {call} failed with {quoted(error)}")
-                failed.give_up = partial(self.given_up.update, {slot: str(failed)})
+                failed.dead_letter = partial(self.given_up.update, {slot: str(failed)})
                 raise failed from error
 
     @override

@@ -8,7 +8,7 @@ from effactor.topics._broker import (
     Member,
     MessageIterator,
     Output,
-    StoredLetter,
+    StoredDeadLetter,
 )
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._operations import (
@@ -30,7 +30,7 @@ __all__ = [
     "MessageIterator",
     "Output",
     "Prefix",
-    "StoredLetter",
+    "StoredDeadLetter",
     "Subscription",
     "Topic",
     "free_publish",

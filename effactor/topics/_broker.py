@@ -38,7 +38,7 @@ class Resent(NamedTuple):
 
 @final
 @dataclass(frozen=True, slots=True)
-class StoredLetter:
+class StoredDeadLetter:
     """A message that a consumer group has given up, and that its broker keeps as a dead letter.
 
     Attributes:
@@ -74,7 +74,7 @@ class Batch(NamedTuple):
         first: Number of the first message in its partition, from 0.
         messages: The messages, each with its key or None. They may be `Encoded`, `Resent`,
             or an `Envelope` if that is among the classes of the topic.
-        tries: How often the first message was tried before.
+        attempts: How often the first message was tried before.
         lease: Number of the member's lease. Batches that are taken ahead have the same.
         ids: Numbers for the ids of the messages, if offsets may be reused or have gaps.
     """
@@ -83,21 +83,21 @@ class Batch(NamedTuple):
     partition: int
     first: int
     messages: Sequence[tuple[Any, Key | None]]
-    tries: int
+    attempts: int
     lease: int
     ids: Sequence[int] = ()
 
     def id_of(self, number: int) -> str:
         """Return the id of a message, which is the same at each delivery: `orders/3/1207`."""
         message = self.messages[number][0]
-        return message.id if type(message) is Resent else self.place_of(number)
+        return message.id if type(message) is Resent else self.position_of(number)
 
-    def place_of(self, number: int) -> str:
+    def position_of(self, number: int) -> str:
         """Return the id of a message; for a dead letter that was sent again, a new, greater one."""
         return f"{self.topic}/{self.partition}/{self.offset_of(number)}"
 
     def offset_of(self, number: int) -> int:
-        """Return the last part of `place_of`. It grows within a partition, and may have gaps."""
+        """Return the last part of `position_of`. It grows within a partition, and may have gaps."""
         return self.ids[number] if self.ids else self.first + number
 
     def headers_of(self, number: int) -> dict[str, Any]:
@@ -213,17 +213,17 @@ class Member(Protocol):
         """
         ...
 
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+    def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores a message of a batch as a dead letter of the group.
 
         Pass it to the `acknowledge` that includes the message: then both happen, or neither.
         """
         ...
 
-    def count_try(self, batch: Batch, number: int) -> Output:
+    def count_attempt(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of the first message that is not acknowledged.
 
-        Whoever gets the message after this member finds the count in `Batch.tries`.
+        Whoever gets the message after this member finds the count in `Batch.attempts`.
         """
         ...
 
@@ -402,7 +402,7 @@ class Broker(ABC):
 
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
-    ) -> list[StoredLetter]:
+    ) -> list[StoredDeadLetter]:
         """List the messages that consumer groups and mailboxes have given up, the oldest first.
 
         Args:
@@ -411,10 +411,10 @@ class Broker(ABC):
         """
         raise NotImplementedError
 
-    async def resend(self, letter: StoredLetter) -> bool:
+    async def resend(self, dead_letter: StoredDeadLetter) -> bool:
         """Move a dead letter to the end of its partition, for the group that gave it up alone.
 
-        It has its old id, and all its tries again. It need not be decodable in this process.
+        It has its old id, and all its attempts again. It need not be decodable in this process.
 
         Returns:
             False if it was sent again or dropped before.
@@ -424,7 +424,7 @@ class Broker(ABC):
         """
         raise NotImplementedError
 
-    async def drop(self, letter: StoredLetter) -> bool:
+    async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter. Return False if it was sent again or dropped before."""
         raise NotImplementedError
 
@@ -453,7 +453,8 @@ def warn_of_no_agent(topic: str) -> None:
     logging.getLogger("effactor.topics").warning(text, topic, 'overflow="drop_oldest"')
 
 
-def no_group(letter: StoredLetter) -> LookupError:
+def no_group(dead_letter: StoredDeadLetter) -> LookupError:
     """Return the error of `Broker.resend`."""
-    what = f"{letter.id} cannot be sent again: {letter.topic} has no group {letter.group!r}"
+    why = f"{dead_letter.topic} has no group {dead_letter.group!r}"
+    what = f"{dead_letter.id} cannot be sent again: {why}"
     return LookupError(f"{what}; start a member of that group first, or drop the dead letter")

@@ -28,14 +28,14 @@ class Assigned(NamedTuple):
         partition: Number of the partition.
         first: Offset of the first message in it.
         end: Offset behind the last one.
-        tries: How often the first message was delivered before.
+        attempts: How often the first message was delivered before.
         lease: Number of the lease, which no other has.
     """
 
     partition: int
     first: int
     end: int
-    tries: int
+    attempts: int
     lease: int
 
 
@@ -51,7 +51,7 @@ class _Partition(Generic[M]):
     next: int  # offset of the first message that is not acknowledged
     seen: int  # offset of the first message that no member has had
     taken: int  # offset behind the last message that the holder has
-    tries: int = 0  # how often the message at `next` was tried
+    attempts: int = 0  # how often the message at `next` was tried
     until: float = 0.0  # when the holder's lease ends
 
     def is_free(self, now: float) -> bool:
@@ -81,7 +81,7 @@ class ConsumerGroup(Generic[M]):
         self.members.pop(member, None)
         for partition in self._partitions:
             if partition.holder == member:
-                partition.tries -= partition.is_busy and partition.tries > 0 and not is_tried
+                partition.attempts -= partition.is_busy and partition.attempts > 0 and not is_tried
                 partition.holder, partition.is_busy = None, False
 
     @property
@@ -125,14 +125,14 @@ class ConsumerGroup(Generic[M]):
             partition.holder, partition.is_busy, partition.left_since = member, True, None
             partition.until = now + lease
             partition.lease += 1
-            partition.tries += 1
-            first, tries = partition.next, partition.tries - 1
+            partition.attempts += 1
+            first, attempts = partition.next, partition.attempts - 1
             # What a member has left comes one by one: a message that takes too long, or stops who
-            # handles it, does so alone then, and its own tries are counted.
+            # handles it, does so alone then, and its own attempts are counted.
             most = 1 if first < partition.seen else MOST
             end = partition.taken = min(ends[number], first + most)
             partition.seen = max(partition.seen, end)
-            return Assigned(number, first, end, tries, partition.lease)
+            return Assigned(number, first, end, attempts, partition.lease)
         return None
 
     def acknowledge(
@@ -150,7 +150,7 @@ class ConsumerGroup(Generic[M]):
         if partition.lease != assigned.lease or not partition.is_busy:
             return False
         if end > partition.next:
-            partition.next, partition.tries = end, 0
+            partition.next, partition.attempts = end, 0
         partition.until = now + self.members[member]
         # Members have joined since it took them.
         has_too_many = len(self.members) > 1 and self._held(member, now) > self.share
@@ -158,16 +158,16 @@ class ConsumerGroup(Generic[M]):
             partition.holder = None
         partition.is_busy = partition.holder is not None and partition.next < partition.taken
         if partition.is_busy:
-            partition.tries = partition.tries or 1  # this member has the next one
+            partition.attempts = partition.attempts or 1  # this member has the next one
         return partition.is_busy and end < assigned.end
 
-    def count_try(self, number: int) -> None:
+    def count_attempt(self, number: int) -> None:
         """Learn that the holder of a partition tries its next message again."""
-        self._partitions[number].tries += 1
+        self._partitions[number].attempts += 1
 
-    def tries(self, number: int) -> int:
+    def attempts(self, number: int) -> int:
         """Return how often the next message of a partition was tried."""
-        return self._partitions[number].tries
+        return self._partitions[number].attempts
 
     @property
     def is_busy(self) -> bool:
@@ -178,7 +178,7 @@ class ConsumerGroup(Generic[M]):
         """Learn that a partition has lost its messages before *offset*."""
         partition = self._partitions[number]
         if partition.next < offset:
-            partition.next, partition.tries = offset, 0
+            partition.next, partition.attempts = offset, 0
 
     def acknowledged(self, partition: int) -> int:
         """Return the offset of the first message of a partition that is not acknowledged."""

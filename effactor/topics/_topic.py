@@ -219,14 +219,14 @@ def topic(
 
 Undecodable = Literal["dead_letter", "skip", "stop"]
 
-TRIES: Final = 15
+MAX_ATTEMPTS: Final = 15
 PAUSE: Final = exponential(0.1, cap=10)
-"""With `TRIES`, the last try is 83 seconds after the first: it outlasts an outage of a minute."""
+"""With `MAX_ATTEMPTS`, the attempts span 83 seconds: they outlast an outage of a minute."""
 
 
-def check_tries(where: str, tries: int, pause: Schedule[Any]) -> None:
-    """Check the options `tries` and `pause`."""
-    count(where, "tries", tries)
+def check_attempts(where: str, max_attempts: int, pause: Schedule[Any]) -> None:
+    """Check the options `max_attempts` and `pause`."""
+    count(where, "max_attempts", max_attempts)
     a_schedule(where, "pause", pause, "a Schedule, such as spaced(5)")
 
 
@@ -262,13 +262,13 @@ class Subscription(Generic[M]):
         topics: A `Topic`, a `Prefix`, or a function that returns whether a topic name matches.
         group: Name of the consumer group, or None. A group requires a `Topic`.
         own: Whether the subscriber also receives its own messages.
-        tries: The maximum number of deliveries in a group. After that, the message is a dead
+        max_attempts: The maximum number of deliveries in a group. After that, the message is a dead
             letter. A delivery fails if the handler raises, takes longer than the lease, or stops.
         lease: Seconds that a member of a group may take for one message. After that, another member
             gets the message, too.
         undecodable: What to do with a message that cannot be decoded: make it a `"dead_letter"`,
             ignore it (`"skip"`), or end the subscription (`"stop"`).
-        pause: The pauses between the tries in a group. The schedule gets the exceptions of the
+        pause: The pauses between the attempts in a group. The schedule gets the exceptions of the
             handler; if it ends, the message is a dead letter at once. By default, a pause doubles
             from 0.1 to 10 seconds, so that the last try is 83 seconds after the first.
     """
@@ -276,7 +276,7 @@ class Subscription(Generic[M]):
     topics: Topic[M] | Prefix | Callable[[str], bool]
     group: str | None = None
     own: bool = False
-    tries: int = TRIES
+    max_attempts: int = MAX_ATTEMPTS
     lease: float = 60.0
     undecodable: Undecodable = "dead_letter"
     pause: Schedule[Any] = field(default=PAUSE, hash=False)
@@ -305,7 +305,7 @@ class Subscription(Generic[M]):
                 raise ValueError(
                     f"{where}: own=True cannot be used with a group; leave one of them out"
                 )
-        check_tries(where, self.tries, self.pause)
+        check_attempts(where, self.max_attempts, self.pause)
         number(where, "lease", self.lease, above=True)
         check_choice(where, "undecodable", self.undecodable, get_args(Undecodable))
 

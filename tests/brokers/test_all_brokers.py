@@ -65,7 +65,11 @@ class Shop:
         self.orders = topic(self.name, Order, key=lambda order: order.customer, partitions=3)
 
     def group(self, **rules: Any) -> Subscription[Any]:
-        ours: dict[str, Any] = {"group": f"{self.name}-billing", "tries": 3, "pause": spaced(0.01)}
+        ours: dict[str, Any] = {
+            "group": f"{self.name}-billing",
+            "max_attempts": 3,
+            "pause": spaced(0.01),
+        }
         return Subscription(self.orders, **ours | rules)
 
     async def process(self) -> tuple[ActorSystem, Broker]:
@@ -135,7 +139,7 @@ def run(request: pytest.FixtureRequest) -> Callable[[Callable[[Shop], Any]], Non
             connect = partial(KafkaBroker, server.address, start="now")  # as the others do
         elif name.startswith("redis"):
             at = VirtualTime(server) if server else RedisModel()
-            connect = partial(RedisBroker, at, prefix=new_prefix(), patience=60)
+            connect = partial(RedisBroker, at, prefix=new_prefix(), session_timeout=60)
         else:
             connect = repeat(MemoryBroker(encode=name == "encoded")).__next__
         async with AsyncExitStack() as stack:

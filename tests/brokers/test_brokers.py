@@ -32,7 +32,9 @@ BROKERS: Final[dict[str, Callable[[RedisServer], Broker]]] = {
     "memory": lambda _: MemoryBroker(),
     "encoded": lambda _: MemoryBroker(encode=True),
     "redis": lambda server: RedisBroker(VirtualTime(server), prefix=new_prefix()),
-    "redis-model": lambda _: RedisBroker(RedisModel(), patience=60),  # fewer steps in an hour
+    "redis-model": lambda _: RedisBroker(
+        RedisModel(), session_timeout=60
+    ),  # fewer steps in an hour
 }
 
 
@@ -48,7 +50,7 @@ class Refund:
 
 
 orders = topic("orders", Order, key=lambda order: order.customer, partitions=3)
-billing = Subscription(orders, group="billing", tries=3, lease=30)
+billing = Subscription(orders, group="billing", max_attempts=3, lease=30)
 
 
 class Clerk(Actor[Order]):

@@ -1,4 +1,4 @@
-"""Tries, pauses and dead letters, with every broker and every kind of consumer."""
+"""Attempts, pauses and dead letters, with every broker and every kind of consumer."""
 
 from __future__ import annotations
 
@@ -177,7 +177,7 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
     run: Any, broker: str, kind: str
 ) -> None:
     async def scenario(shop: Shop) -> None:
-        rules: dict[str, Any] = {"tries": 3, "pause": spaced(20), "lease": 8}
+        rules: dict[str, Any] = {"max_attempts": 3, "pause": spaced(20), "lease": 8}
         shop.fails = lambda job: job == "bad"
         clock = asyncio.get_running_loop().time
         send, stop = await shop.start(kind, **rules)
@@ -201,16 +201,16 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
 @pytest.mark.parametrize(
     ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
 )
-def test_the_next_process_goes_on_counting_the_tries(run: Any, broker: str, kind: str) -> None:
+def test_the_next_process_goes_on_counting_the_attempts(run: Any, broker: str, kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda job: job == "bad"
-        send, stop = await shop.start(kind, tries=5, pause=spaced(2))
+        send, stop = await shop.start(kind, max_attempts=5, pause=spaced(2))
         await send("first")
         await send("bad")
         await asyncio.sleep(5)
         await stop()
         assert len(shop.tried) == 1 + 3
-        await shop.start(kind, tries=5, pause=spaced(2))
+        await shop.start(kind, max_attempts=5, pause=spaced(2))
         await asyncio.sleep(15)
         # A loop has had the message a fourth time, in the pause.
         assert len(shop.tried) == 1 + (4 if kind == "loop" else 5)
@@ -223,7 +223,7 @@ def test_the_next_process_goes_on_counting_the_tries(run: Any, broker: str, kind
 def test_the_schedule_sees_the_error_and_may_give_up(run: Any, kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda _: True
-        send, _ = await shop.start(kind, tries=3, pause=spaced(1).while_(is_worth_it))
+        send, _ = await shop.start(kind, max_attempts=3, pause=spaced(1).while_(is_worth_it))
         await send("again")
         await send("never")
         await asyncio.sleep(5)
@@ -328,7 +328,7 @@ def test_an_event_that_is_sent_again_changes_tables(run: Any) -> None:
         sums = app.Table("sums", default=int)
         shop.fails = lambda number: number == 1
 
-        @app.agent(tries=1)
+        @app.agent(max_attempts=1)
         async def adds(stream: StreamT[int]) -> None:
             async for number in stream:
                 sums["all"] += number
@@ -362,14 +362,14 @@ def test_a_test_context_does_not_wait_for_long_pauses(world: World) -> None:
     world.run(body)
 
 
-def test_tries_and_pause_are_checked() -> None:
+def test_max_attempts_and_pause_are_checked() -> None:
     wrong: Any = 5
     makers: list[Any] = [App("app").agent, partial(Subscription, jobs, "workers")]
     for make in makers:
         with pytest.raises(TypeError, match=r"pause must be a Schedule, such as spaced\(5\)"):
             make(pause=wrong)
-        with pytest.raises(ValueError, match="tries"):
-            make(tries=0)
+        with pytest.raises(ValueError, match="max_attempts"):
+            make(max_attempts=0)
 
 
 # ------------------------------------------------------------ deployments

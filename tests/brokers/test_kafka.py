@@ -1,7 +1,7 @@
 """`KafkaBroker` on Apache Kafka: the promises of docs/production/kafka.md, records, and bad input.
 
 What it has in common with other brokers is in test_all_brokers.py: order within a key (promise 1),
-at least once (3), dead letters (8), and leases and tries within a process (9).
+at least once (3), dead letters (8), and leases and attempts within a process (9).
 """
 
 from __future__ import annotations
@@ -260,7 +260,7 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
     monkeypatch.setattr(Cluster, "producer", producer)
     await at.create(at.name)
     at.write(*[order("a")] * 3)
-    broker, seen = at.broker(patience=5), list[int]()
+    broker, seen = at.broker(session_timeout=5), list[int]()
     app, totals = counting(at, broker, seen)
     await at.start(app)
     await until(lambda: not failures)
@@ -455,7 +455,7 @@ async def test_a_topic_is_read_when_it_has_grown_or_was_recreated(
         def on_receive(self, message: int) -> None:
             seen.add(message)
 
-    await (await at.system(broker := at.broker(patience=3))).spawn(Clerk)
+    await (await at.system(broker := at.broker(session_timeout=3))).spawn(Clerk)
     for number in range(3):
         await broker.publish(numbers, number, None, None)
     await until(lambda: len(seen) == 3)
@@ -475,7 +475,7 @@ async def test_a_topic_is_read_when_it_has_grown_or_was_recreated(
 @live
 async def test_a_slow_handler_keeps_its_partition_from_other_processes(at: Kafka) -> None:
     members: list[Member] = []
-    for broker in (at.broker(patience=3), at.broker(patience=3)):
+    for broker in (at.broker(session_timeout=3), at.broker(session_timeout=3)):
         await at.system(broker)
         members.append(broker.join(Subscription(at.orders, at.name, lease=0.1), lambda: None))
     while True:
@@ -703,7 +703,7 @@ def test_arguments_are_checked_and_show_no_password() -> None:
         (["a"], {}, "servers must be a string"),
         ("a", {"config": "sasl.password=secret"}, "config a dict"),
         ("a", {"start": "latest"}, "start"),
-        ("a", {"patience": 0}, "patience"),
+        ("a", {"session_timeout": 0}, "session_timeout"),
         ("a", {"creates": "no"}, "creates"),
     ]
     for servers, options, text in wrong:
@@ -746,8 +746,8 @@ async def test_without_a_server_the_start_fails_in_one_line(
         closed.bind(("127.0.0.1", 0))
         at.address = f"127.0.0.1:{closed.getsockname()[1]}"
         with pytest.raises(ConnectionError, match=rf"^cannot connect: Kafka at {at.address} .*$"):
-            await at.system(patience=1)
-        app = App(at.name, broker=at.broker(patience=1))
+            await at.system(session_timeout=1)
+        app = App(at.name, broker=at.broker(session_timeout=1))
 
         @app.agent(app.topic(at.name))
         async def echo(values: StreamT[Any]) -> Any:
@@ -772,7 +772,7 @@ async def test_wrong_credentials_fail_in_one_line_without_the_password(
     config = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "debug": "all"}
     config |= {"sasl.username": USER, "sasl.password": PASSWORD}
     await (await at.system(config=config)).publish(at.orders, Order("a", 1))
-    broker = at.broker(patience=3, config=config | {"sasl.password": PASSWORD + "!"})
+    broker = at.broker(session_timeout=3, config=config | {"sasl.password": PASSWORD + "!"})
     with pytest.raises(PermissionError, match=rf"^.*{kafka_sasl} refuses the credentials.*$") as it:
         await at.system(broker)
     assert PASSWORD not in f"{it.value!r} {broker!r} {vars(broker)} {caplog.text}"
@@ -815,7 +815,7 @@ async def test_a_record_that_is_too_large_fails_alone(at: Kafka) -> None:
     app = App(at.name, broker=(broker := at.broker()))
     sink = [app.topic(small, value_type="text")]
 
-    @app.agent(app.topic(at.name, value_type=int), sink=sink, tries=2, pause=spaced(0.01))
+    @app.agent(app.topic(at.name, value_type=int), sink=sink, max_attempts=2, pause=spaced(0.01))
     async def _(sizes: StreamT[int]) -> Any:
         async for size in sizes:
             yield "x" * size
@@ -844,7 +844,7 @@ async def test_an_output_that_the_server_refuses_fails_alone(
     app = App(at.name, broker=(broker := at.broker()))
     out = app.topic(f"{at.name}-out")
 
-    @app.agent(app.topic(at.name, value_type=int), tries=2, pause=spaced(0.01))
+    @app.agent(app.topic(at.name, value_type=int), max_attempts=2, pause=spaced(0.01))
     async def _(numbers: StreamT[int]) -> None:
         async for number in numbers:
             await out.send(value=number, key=None if number == 2 else number)
@@ -902,9 +902,9 @@ def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
     node, seen = start_kafka(), list[int]()
 
     async def body(at: Kafka) -> None:
-        app, totals = counting(at, at.broker(patience=3), seen)
+        app, totals = counting(at, at.broker(session_timeout=3), seen)
         await at.start(app)
-        patient, hasty = await at.system(patience=60), await at.system(patience=1)
+        patient, hasty = await at.system(session_timeout=60), await at.system(session_timeout=1)
         await patient.publish(at.orders, Order("a", 1))
         await at.read(f"{at.name}-out", 1)
         received = hasty.messages(at.orders)

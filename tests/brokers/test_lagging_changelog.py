@@ -14,7 +14,7 @@ from effactor.interpreters import RedisBroker, RedisModel
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Broker, Subscription, topic
 
-PATIENCE: Final = 10
+SESSION_TIMEOUT: Final = 10
 
 
 class Shop:
@@ -98,7 +98,7 @@ def on_redis(request: pytest.FixtureRequest) -> Callable[[Callable[[NewShop], An
 
         def new_shop(*, works: bool = True) -> tuple[Shop, Line]:
             line = Line(server)
-            broker = RedisBroker(line, prefix=prefix, patience=PATIENCE)
+            broker = RedisBroker(line, prefix=prefix, session_timeout=SESSION_TIMEOUT)
             return Shop("shop", broker, works=works), line
 
         return await scenario(new_shop)
@@ -147,7 +147,7 @@ def test_a_process_that_redis_has_forgotten_reads_its_tables_again(
             await other.sell("salt")
             await until(lambda: "salt" in away.sold)
             line.is_cut = True
-            await asyncio.sleep(4 * PATIENCE)
+            await asyncio.sleep(4 * SESSION_TIMEOUT)
             await other.sell("tea", "-milk", "-salt", "rice", "tea")
             await until(lambda: other.sold["tea"] == 3)
         async with (last := new_shop(works=not works)[0]).app:
@@ -196,7 +196,7 @@ def test_a_key_that_a_worker_has_stored_and_never_heard_of_is_removed_too(on_red
             async with other.app:
                 await other.sell("-tea", "milk")
                 await until(lambda: "milk" in other.sold)
-                await asyncio.sleep(2 * PATIENCE)
+                await asyncio.sleep(2 * SESSION_TIMEOUT)
             line.is_cut, line.lag = False, 0
             await until(lambda: dict(away.sold) == {"milk": 1})
 

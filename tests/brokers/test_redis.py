@@ -61,7 +61,7 @@ def test_a_blocking_read_outlasts_the_socket_timeout_of_the_client(
 ) -> None:
     async def main() -> Any:
         time = VirtualTime(redis_server, "?socket_timeout=1")
-        broker = RedisBroker(time, prefix=new_prefix(), patience=1000)
+        broker = RedisBroker(time, prefix=new_prefix(), session_timeout=1000)
         async with ActorSystem("shop", broker=broker) as system:
             received = aiter(system.messages(orders))
             await asyncio.sleep(60)
@@ -315,7 +315,7 @@ def test_it_does_not_wait_for_a_connection_that_says_nothing() -> None:
     async def main() -> Any:
         delays: list[float] = []
         model = RedisModel(delay=lambda: delays.pop() if delays else 0)
-        async with ActorSystem("shop", broker=RedisBroker(model, patience=10)) as system:
+        async with ActorSystem("shop", broker=RedisBroker(model, session_timeout=10)) as system:
             received = aiter(system.messages(orders))
             await asyncio.sleep(1)
             delays.append(1e9)
@@ -420,7 +420,7 @@ class SlowLine:
 
 def test_a_process_that_sends_much_does_not_count_as_gone(caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> Any:
-        broker = RedisBroker(SlowLine(), patience=30)
+        broker = RedisBroker(SlowLine(), session_timeout=30)
         async with ActorSystem("shop", broker=broker) as system:
             received = aiter(system.messages(texts))
             publishing = [system.publish(texts, "x" * 1_000_000) for _ in range(20)]

@@ -92,7 +92,7 @@ def test_a_message_costs_at_most_15_commands_however_many_workers_there_are(
 
         async with AsyncExitStack() as stack:
             for _ in range(count):
-                broker = RedisBroker(brokers.server.url, prefix=brokers.prefix, patience=600)
+                broker = RedisBroker(brokers.server.url, prefix=brokers.prefix, session_timeout=600)
                 system = await stack.enter_async_context(ActorSystem(broker=broker))
                 await system.spawn(Worker)
             before = 0
@@ -135,12 +135,12 @@ def test_a_crash_counts_as_a_try_of_the_first_message_alone_and_leaves_nothing(
             for _ in range(2):
                 reader = Reader(brokers())
                 batch = await reader.take()
-                seen.append((len(batch.messages), batch.tries))
+                seen.append((len(batch.messages), batch.attempts))
                 await reader.crash()
             reader = Reader(broker)
             for _ in range(3):
                 batch = await reader.take()
-                seen.append((len(batch.messages), batch.tries))
+                seen.append((len(batch.messages), batch.attempts))
                 reader.member.acknowledge(batch, 1)
             await asyncio.sleep(5)
             stream = f"{brokers.prefix}topic:jobs:0"
@@ -173,7 +173,7 @@ def test_outputs_are_published_only_under_the_lease(brokers: Brokers) -> None:
     assert run(main()) == ["other"]
 
 
-def test_a_handler_that_blocks_beyond_the_patience_is_not_repeated(brokers: Brokers) -> None:
+def test_a_handler_that_blocks_beyond_the_session_timeout_is_not_repeated(brokers: Brokers) -> None:
     handled: list[int] = []
     url, prefix = brokers.server.url, brokers.prefix
 
@@ -186,7 +186,7 @@ def test_a_handler_that_blocks_beyond_the_patience_is_not_repeated(brokers: Brok
             handled.append(message)
 
     async def work(*, sends: bool) -> None:
-        broker = RedisBroker(url, prefix=prefix, patience=0.4)
+        broker = RedisBroker(url, prefix=prefix, session_timeout=0.4)
         async with asyncio.timeout(60), ActorSystem(broker=broker) as system:
             await system.spawn(Worker)
             if sends:

@@ -333,7 +333,7 @@ def test_with_a_sentinel_it_finds_the_new_primary(start_redis: Start, tmp_path: 
 
     async def main() -> Any:
         sentinel: Any = Sentinel([("127.0.0.1", port)], socket_timeout=0.5)
-        broker = RedisBroker(sentinel.master_for("main"), patience=60)
+        broker = RedisBroker(sentinel.master_for("main"), session_timeout=60)
         async with ActorSystem("shop", broker=broker) as shop:
             await shop.spawn(Cart, "cart")
             grouped = aiter(shop.messages(workers))
@@ -545,7 +545,7 @@ def test_a_full_server_takes_outputs_and_dead_letters(start_redis: Start) -> Non
         app, may_begin = App("app", broker=broker), asyncio.Event()
         numbers, results = app.topic("numbers", value_type=int), app.topic("jobs", value_type=int)
 
-        @app.agent(numbers, name="divide", sink=[results], tries=1)
+        @app.agent(numbers, name="divide", sink=[results], max_attempts=1)
         async def divide(stream: StreamT[int]) -> AsyncIterator[int]:
             async for number in stream:
                 await may_begin.wait()

@@ -92,7 +92,7 @@ BROKEN = """
 
     app = faust.App("shop", broker=Broker())
 
-    @app.agent(app.topic("TOPIC"), name="saves", tries=2)
+    @app.agent(app.topic("TOPIC"), name="saves", max_attempts=2)
     async def saves(stream):
         BODY
 """

@@ -257,16 +257,16 @@ def test_fallback_to_gives_the_same_input_to_another_flow(world: World) -> None:
 
 
 def test_retry_runs_the_flow_again_with_the_same_input(world: World) -> None:
-    tries: list[str] = []
+    attempts: list[str] = []
 
     def third(text: str) -> str:
-        tries.append(text)
-        if len(tries) < 3:
+        attempts.append(text)
+        if len(attempts) < 3:
             raise boom
         return "third"
 
     assert run(world, pure(third).retry(recurs(2) & exponential(1)), least=3) == "third"
-    assert tries == ["x", "x", "x"]
+    assert attempts == ["x", "x", "x"]
     with pytest.raises(ValueError, match="boom"):
         run(world, fails.retry(2))
     assert log == ["fails begins", "fails ends"] * 3

@@ -37,7 +37,7 @@ from chaos_history import (
     Trace,
     promises,
 )
-from chaos_worker import LATE, LEASE, PATIENCE, SLOTS, STREAMS, TICK, deposit, live
+from chaos_worker import LATE, LEASE, SESSION_TIMEOUT, SLOTS, STREAMS, TICK, deposit, live
 from effort import scaled
 from owners import Owners
 from redis_servers import Proxy, RedisServer, block_until
@@ -125,7 +125,7 @@ class Cluster:
 
         def is_busy() -> bool:
             ways = {way.split()[0] for time, _, way in self.history.waits if time > since}
-            return len(ways) == 2 or monotonic() > since + PATIENCE / 4
+            return len(ways) == 2 or monotonic() > since + SESSION_TIMEOUT / 4
 
         self.wait_for("handlers", lambda: not is_busy())
         return slot
@@ -173,11 +173,11 @@ class Cluster:
 
 
 def briefly() -> None:
-    sleep(random.uniform(0.2, 0.4) * PATIENCE)
+    sleep(random.uniform(0.2, 0.4) * SESSION_TIMEOUT)
 
 
 def for_long() -> None:
-    sleep(random.uniform(PATIENCE, 1.2 * LEASE))
+    sleep(random.uniform(SESSION_TIMEOUT, 1.2 * LEASE))
 
 
 def any_slot() -> int:
@@ -210,9 +210,9 @@ def restart_the_workers_in_order(cluster: Cluster) -> None:
             with cluster.fault(SHORT):  # the new one gets a partition whose handler is at work
                 for hold in holds:
                     hold.touch()
-                sleep(0.15 * PATIENCE)
+                sleep(0.15 * SESSION_TIMEOUT)
                 cluster.start(slot)
-                sleep(0.1 * PATIENCE)
+                sleep(0.1 * SESSION_TIMEOUT)
                 for hold in holds:
                     hold.unlink()
         cluster.prove()
@@ -224,9 +224,9 @@ def shut_down_a_worker_in_a_short_outage(cluster: Cluster) -> None:
             proxy = cluster.proxies[slot]
             proxy.refuses = True
             proxy.cut()
-            sleep(0.1 * PATIENCE)  # messages wait on both sides
+            sleep(0.1 * SESSION_TIMEOUT)  # messages wait on both sides
             os.kill(cluster.workers[slot], signal.SIGTERM)
-            sleep(0.2 * PATIENCE)
+            sleep(0.2 * SESSION_TIMEOUT)
             proxy.refuses = False
         assert cluster.end(slot) == 0, cluster.story()
         cluster.start(slot)
@@ -264,7 +264,7 @@ def silence_the_connections(cluster: Cluster) -> None:
     with cluster.fault(SHORT):
         for proxy in cluster.proxies:
             proxy.silence(only_replies=random.random() < 0.5)
-        sleep(PATIENCE / 4)  # it is noticed within twice this time
+        sleep(SESSION_TIMEOUT / 4)  # it is noticed within twice this time
 
 
 def cut_off_a_worker_for_long(cluster: Cluster) -> None:
@@ -304,7 +304,7 @@ def restart_the_server(cluster: Cluster, row: str, wait: Callable[[], None]) -> 
 
 
 def restart_the_server_at_once(cluster: Cluster) -> None:
-    restart_the_server(cluster, SHORT, lambda: sleep(random.uniform(0, 0.3) * PATIENCE))
+    restart_the_server(cluster, SHORT, lambda: sleep(random.uniform(0, 0.3) * SESSION_TIMEOUT))
 
 
 def restart_the_server_late(cluster: Cluster) -> None:
@@ -333,7 +333,7 @@ def new_replica(cluster: Cluster, port: int) -> RedisServer:
 
 
 def fail_over_as_planned(cluster: Cluster) -> None:
-    """The steps of FAILOVER, which itself waits for up to a second: too long for this patience."""
+    """The steps of FAILOVER, which itself waits up to a second: too long for this timeout."""
     old, new = cluster.server, new_replica(cluster, cluster.server.port)
     with cluster.fault(SHORT):
         old.do("CLIENT", "PAUSE", 1_000_000, "WRITE")

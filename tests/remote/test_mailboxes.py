@@ -103,7 +103,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
 def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox", tries=3)
+            box = RedisMailbox(system_of(shop).topics.broker, "inbox", max_attempts=3)
             log: list[Any] = []
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             with pytest.raises(ValueError, match="bad"):

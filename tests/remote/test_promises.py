@@ -99,13 +99,13 @@ def test_a_subscriber_without_a_group_misses_what_is_published_while_it_is_dead(
 async def test_a_tell_to_a_killed_process_is_a_dead_letter(server: RedisServer) -> None:
     with worker(server.url, "plain", "first") as lines:
         until(lines, "ready")
-    async with ActorSystem(broker=RedisBroker(server.url, patience=2)) as system:
+    async with ActorSystem(broker=RedisBroker(server.url, session_timeout=2)) as system:
         await send(system, "plain", server.url, 1)
     assert [letter.message for letter in system.dead_letters] == [1]
 
 
 async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
-    async with ActorSystem(broker=RedisBroker(server.url, patience=2)) as system:
+    async with ActorSystem(broker=RedisBroker(server.url, session_timeout=2)) as system:
         with worker(server.url, "plain", "first") as lines:
             await asyncio.to_thread(until, lines, "ready")
             target = ActorRef[int].at(f"{server.url}/workers/worker")
@@ -117,7 +117,7 @@ async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
 
 
 async def test_a_virtual_actor_of_a_killed_process_starts_elsewhere(server: RedisServer) -> None:
-    broker = RedisBroker(server.url, patience=2)
+    broker = RedisBroker(server.url, session_timeout=2)
     async with ActorSystem("workers", broker=broker) as system:
         registry = VirtualActorRegistry(system, RedisRegistryStore())
         with worker(server.url, "plain", "first") as lines:

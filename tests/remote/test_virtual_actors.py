@@ -315,7 +315,7 @@ async def test_one_instance_is_left_after_the_server_has_evicted_the_claims(worl
 
 async def test_on_stopped_is_interrupted_when_the_lease_ends(world: World) -> None:
     server = RedisModel()
-    system, registry = _shop(server, patience=0.5)
+    system, registry = _shop(server, session_timeout=0.5)
     async with system:
         await system.ask(ADA, "a")
         server.stop()
@@ -335,7 +335,10 @@ async def test_after_a_failover_only_one_instance_is_left(
 ) -> None:
     old, new = start_redis("--repl-diskless-sync-delay", "0"), start_redis()
     with closing(Proxy(old.port)) as first, closing(Proxy(old.port)) as second:
-        (one, here), (two, there) = _shop(first.url, patience=60), _shop(second.url, patience=60)
+        (one, here), (two, there) = (
+            _shop(first.url, session_timeout=60),
+            _shop(second.url, session_timeout=60),
+        )
         async with one, two:
             new.follow(old.port)
             new.promote()  # it has the processes, and misses the claim
@@ -359,7 +362,7 @@ async def test_the_version_of_a_persistent_actor_refuses_a_process_that_was_paus
             os.waitpid(paused.pid, os.WUNTRACED)  # noqa: ASYNC222 - in the handler of "late"
             inbox = f"return #redis.call('KEYS', '{where[1]}inbox:*')"
             await _until(lambda: redis_server.do("EVAL", inbox, 0) == b":0")
-            async with paused_cart.shop(*where, patience=60) as system:
+            async with paused_cart.shop(*where, session_timeout=60) as system:
                 assert await system.ask(paused_cart.CART, "jam") == ["tea", "jam"]
                 paused.send_signal(signal.SIGCONT)
                 printed, _ = await asyncio.to_thread(paused.communicate)

@@ -31,15 +31,15 @@ class Transfer(Record):
 
 def test_an_event_counts_once_and_only_if_it_is_handled(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
-        app, tries = App("bank"), Counter[int]()
+        app, attempts = App("bank"), Counter[int]()
         sums = app.Table("sums", default=int)
 
-        @app.agent(app.topic("transfers", value_type=Transfer), name="books", tries=5)
+        @app.agent(app.topic("transfers", value_type=Transfer), name="books", max_attempts=5)
         async def books(stream: StreamT[Transfer]) -> AsyncIterator[int]:
             async for transfer in stream:
                 sums[transfer.account] += transfer.amount
-                tries[transfer.amount] += 1
-                if transfer.amount == 20 or tries[3] in (1, 2):
+                attempts[transfer.amount] += 1
+                if transfer.amount == 20 or attempts[3] in (1, 2):
                     raise ValueError(transfer)
                 yield sums[transfer.account]
 
@@ -47,7 +47,7 @@ def test_an_event_counts_once_and_only_if_it_is_handled(world: World) -> None:
             for amount in (1, 2, 3, 20, 4):
                 await books.cast(Transfer("a", amount))
             sum_of_all = await books.ask(Transfer("a", 0))
-            return tries, sum_of_all, dict(sums)
+            return attempts, sum_of_all, dict(sums)
 
     assert world.run(body) == ({1: 1, 2: 1, 3: 3, 20: 5, 4: 1, 0: 1}, 10, {"a": 10})
 

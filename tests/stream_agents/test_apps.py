@@ -354,9 +354,9 @@ def test_faust_s_spellings_of_a_broker_and_a_serializer_are_accepted() -> None:
 
 def test_a_field_of_a_record_that_the_constructor_does_not_set_has_its_default() -> None:
     class Tried(Record):
-        tries: int = field(default=3, init=False)
+        attempts: int = field(default=3, init=False)
 
-    assert Tried().tries == 3
+    assert Tried().attempts == 3
 
 
 def test_a_key_of_another_program_that_does_not_fit_names_the_key_type() -> None:

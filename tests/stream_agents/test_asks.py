@@ -123,14 +123,14 @@ def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: 
     async def body(_: ActorSystem) -> Any:
         app, clock = App("ends"), asyncio.get_running_loop().time
 
-        @app.agent(name="ends", tries=5)
+        @app.agent(name="ends", max_attempts=5)
         async def ends(stream: StreamT[int]) -> AsyncIterator[int]:
             if not returns:
                 raise NameError("undefined")
             async for value in stream.take(1):
                 yield value
 
-        async with app if returns else app.test_context():  # where the tries to start end
+        async with app if returns else app.test_context():  # where the attempts to start end
             began = clock()
             found = await asyncio.gather(*map(ends.ask, (1, 2)), return_exceptions=True)
         assert clock() - began < 10

@@ -61,7 +61,7 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, got = App("poison"), list[int]()
 
-        @app.agent(name="flaky", tries=5)
+        @app.agent(name="flaky", max_attempts=5)
         async def flaky(stream: StreamT[int]) -> None:
             async for value in stream:
                 got.append(value)
@@ -82,14 +82,14 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
     world: World, sends: str
 ) -> None:
     async def body(_: ActorSystem) -> Any:
-        app, tries, got = App("ways"), list[int](), list[int]()
+        app, attempts, got = App("ways"), list[int](), list[int]()
         other = app.topic("other")
 
         def inverse(number: int) -> int:
-            tries.append(number)
+            attempts.append(number)
             return 12 // number
 
-        @app.agent(name="divides", tries=5)
+        @app.agent(name="divides", max_attempts=5)
         async def divides(stream: StreamT[int]) -> AsyncIterator[int]:
             made = stream.map(inverse)
             grouped = made.group_by(abs) if sends == "group_by" else made.through(other)
@@ -103,7 +103,7 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
             with pytest.raises(ZeroDivisionError):
                 await divides.ask(0)
             assert await divides.ask(6) == 2
-            return tries, got, [letter.message for letter in app.connected().system.dead_letters]
+            return attempts, got, [letter.message for letter in app.connected().system.dead_letters]
 
     assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0])
 
@@ -112,13 +112,13 @@ def test_an_agent_outlives_what_it_awaits(world: World) -> None:
     """What is cancelled is a task of others, and not the agent."""
 
     async def body(_: ActorSystem) -> Any:
-        app, tries = App("waits"), list[int]()
+        app, attempts = App("waits"), list[int]()
 
         @app.agent(name="waits")
         async def waits(stream: StreamT[int]) -> AsyncIterator[int]:
             async for value in stream:
-                tries.append(value)
-                if len(tries) == 1:
+                attempts.append(value)
+                if len(attempts) == 1:
                     job = asyncio.create_task(asyncio.sleep(5))
                     asyncio.get_running_loop().call_later(1, job.cancel)
                     await job
@@ -126,7 +126,7 @@ def test_an_agent_outlives_what_it_awaits(world: World) -> None:
 
         async with app:
             await waits.cast(1)
-            return await waits.ask(2), tries
+            return await waits.ask(2), attempts
 
     assert world.run(body) == (2, [1, 1, 2])
 
@@ -250,7 +250,7 @@ def test_an_event_that_kills_its_workers_is_given_up(world: World) -> None:
         for number in range(5):
             app = App("bank", broker=broker)
 
-            @app.agent(name="books", tries=5)
+            @app.agent(name="books", max_attempts=5)
             async def books(stream: StreamT[int], number: int = number) -> None:
                 async for _ in stream:
                     got.append(number)
@@ -316,7 +316,7 @@ def test_an_event_that_takes_longer_than_its_lease_is_given_up(world: World) -> 
         def worker() -> App:
             app = App("bank", broker=broker)
 
-            @app.agent(name="books", tries=5)
+            @app.agent(name="books", max_attempts=5)
             async def books(stream: StreamT[int]) -> None:
                 async for seconds in stream:
                     got.append(seconds)
@@ -462,14 +462,14 @@ def test_events_are_grouped_by_the_name_of_a_field(world: World, event: Any) -> 
 
 def test_an_agent_goes_on_with_what_comes_through_another_topic(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
-        app, tries = App("bank"), list[int]()
+        app, attempts = App("bank"), list[int]()
         other, third = app.topic("other"), app.topic("third")
 
         @app.agent(name="twice")
         async def twice(stream: StreamT[int]) -> AsyncIterator[int]:
             async for value in stream.map(lambda value: value * 2).through(other):
-                tries.append(value)
-                if tries == [4]:
+                attempts.append(value)
+                if attempts == [4]:
                     raise ValueError(value)  # it is called again, and so is `through`
                 if value == 6:
                     stream.through(third)
@@ -480,7 +480,7 @@ def test_an_agent_goes_on_with_what_comes_through_another_topic(world: World) ->
             assert await twice.ask(5) == 10
             with pytest.raises(RuntimeError, match="the events already go to other"):
                 await twice.ask(3)
-        return tries
+        return attempts
 
     assert world.run(body) == [4, 4, 10, 6]
 

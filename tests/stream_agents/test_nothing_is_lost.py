@@ -71,7 +71,7 @@ async def test_a_merged_stream_belongs_to_the_agent(world: World, connect: Conne
     app, failures = App("merges", broker=connect()), [OSError()]
     counts, other, heard = app.Table("counts", default=int), app.topic("other"), hearing(app)
 
-    @app.agent(name="reads", tries=2)
+    @app.agent(name="reads", max_attempts=2)
     async def reads(stream: StreamT[int]) -> None:
         async for value in other.stream() & stream:
             counts[value] += 1 if value != 3 else 1 // 0
@@ -127,7 +127,9 @@ async def test_a_clean_stop_or_a_new_worker_uses_up_no_try(
     def worker() -> App:
         app, concurrency = App("stops", broker=connect()), 3 if how == "concurrency" else 1
 
-        @app.agent(app.topic("in", partitions=2), name="reads", tries=1, concurrency=concurrency)
+        @app.agent(
+            app.topic("in", partitions=2), name="reads", max_attempts=1, concurrency=concurrency
+        )
         async def reads(stream: StreamT[int]) -> None:
             async for value in source(stream):
                 await asyncio.sleep(1)

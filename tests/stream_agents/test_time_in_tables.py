@@ -223,14 +223,14 @@ def test_a_backlog_is_not_late_on_kafka(kafka_server: KafkaAddress) -> None:
 def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> None:
     async def body() -> Any:
         broker = MemoryBroker()
-        app, tries = App("site", broker=broker), list[float]()
+        app, attempts = App("site", broker=broker), list[float]()
         views = app.Table("views", default=int, windows=tumbling(60, time=float))
         total = app.Table("total", default=int)
 
         @app.agent(name="count")
         async def count(stream: StreamT[float]) -> None:
             async for second in stream:
-                tries.append(second)
+                attempts.append(second)
                 total["all"] += 1
                 views["home"] += 1
 
@@ -240,7 +240,7 @@ def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> N
             await asyncio.sleep(1)
             (letter,) = await broker.dead_letters()
             assert "the event's time" in letter.reason or "in seconds since" in letter.reason
-            return tries, total["all"], list(views.windows("home").values())
+            return attempts, total["all"], list(views.windows("home").values())
 
     assert simulated(body) == ([0, time, 1], 2, [2])
 
@@ -433,7 +433,7 @@ def test_a_window_that_cannot_be_reported_costs_only_itself(asks: bool) -> None:
         minutes = tumbling(60, time=View.at)
         views = app.Table("views", default=int, windows=minutes, on_window_close=report)
 
-        @app.agent(name="count", tries=3)
+        @app.agent(name="count", max_attempts=3)
         async def count(stream: StreamT[View]) -> None:
             async for view in stream:
                 views[view.page] += 1

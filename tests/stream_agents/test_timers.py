@@ -110,7 +110,8 @@ import asyncio, sys
 from effactor import interpreters, stream_agents
 
 kind, address, name, path, number = sys.argv[1:]
-app = stream_agents.App(name, broker=getattr(interpreters, kind)(address, patience=3), lease=3)
+broker = getattr(interpreters, kind)(address, session_timeout=3)
+app = stream_agents.App(name, broker=broker, lease=3)
 
 @app.timer(0.1, on_leader=True)
 async def tick():

@@ -79,7 +79,7 @@ class Worker:
             name="work",
             concurrency=concurrency,
             sink=[results],
-            tries=2,
+            max_attempts=2,
             pause=spaced(3),
         )(self.work)
         self.app.agent(results, name="collect")(self.collect)
@@ -270,8 +270,8 @@ async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> N
     app = App("shop")
     history = app.Table("history", default=list[Any])
 
-    @app.agent(name="tries")
-    async def tries(stream: StreamT[Any]) -> AsyncIterator[Any]:
+    @app.agent(name="fails")
+    async def fails(stream: StreamT[Any]) -> AsyncIterator[Any]:
         async for what in stream:
             if what == "table":
                 history["a"].append(Order([]))
@@ -279,7 +279,7 @@ async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> N
                 raise RefusedError("no")
             yield Order([]) if what == "reply" else None
 
-    async with tries.test_context() as agent:
+    async with fails.test_context() as agent:
         with pytest.raises(Unencodable, match=re.escape("app.topic(..., value_type=...)")):
             await agent.put(Order([]))
         with pytest.raises(Unencodable, match=re.escape("app.Table('history', type=")):
@@ -289,7 +289,7 @@ async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> N
         with pytest.raises(RefusedError):
             await agent.put("error")
         with pytest.raises(RuntimeError, match="RefusedError: no"):
-            await tries.ask("error")
+            await fails.ask("error")
 
 
 def test_an_app_names_the_extra_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -83,7 +83,7 @@ async def test_a_task_that_outlives_its_event_sends_at_once(world: World) -> Non
         await asyncio.sleep(1)
         await out.cast("late")
 
-    @app.agent(name="sends", tries=1)
+    @app.agent(name="sends", max_attempts=1)
     async def sends(stream: StreamT[int]) -> None:
         async for value in stream:
             if value == 2:
@@ -118,7 +118,7 @@ async def test_a_value_that_cannot_be_stored_takes_back_all_of_its_event(
     counts, notes = app.Table("counts", default=int), app.Table("notes")
     out, heard = hearing(app)
 
-    @app.agent(name="books", sink=[out], tries=2)
+    @app.agent(name="books", sink=[out], max_attempts=2)
     async def books(stream: StreamT[str]) -> AsyncIterator[str]:
         async for word in stream:
             counts["a"] += 1
@@ -140,7 +140,7 @@ async def test_one_bad_event_of_a_list_costs_only_itself(world: World, step: str
     app, got = App("lists"), list[list[int]]()
     out, heard = hearing(app)
 
-    @app.agent(name="stores", tries=2)
+    @app.agent(name="stores", max_attempts=2)
     async def stores(stream: StreamT[int]) -> None:
         source = stream if step == "batch" else stream.scan(lambda _, value: value, 0)
         async for values in source.batch(3):
@@ -278,7 +278,7 @@ async def test_lists_count_once_while_workers_come_and_go(world: World, connect:
         app = App("words", broker=connect())
         counts = app.Table("counts", default=int)
 
-        @app.agent(app.topic("in", partitions=4), name="counts", tries=5)
+        @app.agent(app.topic("in", partitions=4), name="counts", max_attempts=5)
         async def reads(stream: StreamT[int]) -> None:
             async for numbers in stream.take(7, within=1):
                 await asyncio.sleep(0.3)
@@ -332,7 +332,7 @@ async def test_a_partition_that_moves_within_a_batch_keeps_its_order(
 async def test_an_agent_that_cannot_start_keeps_trying(world: World) -> None:
     app, calls, clock = App("shop"), list[float](), asyncio.get_running_loop().time
 
-    @app.agent(name="saves", tries=1)
+    @app.agent(name="saves", max_attempts=1)
     async def saves(stream: StreamT[int]) -> AsyncIterator[int]:
         calls.append(clock())
         if len(calls) < 20:

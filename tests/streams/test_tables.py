@@ -45,12 +45,15 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     """Begin to handle an event, as an intake does."""
     system = System.here("begin")
 
-    def give_up(_batch: Any, _number: int, *letter: Any) -> None:
+    def dead_letter(_batch: Any, _number: int, *letter: Any) -> None:
         system.dead_letter(*letter)
 
     intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
     intake.topic = SimpleNamespace(topics=["events"], parts=[topic("events", object, partitions=9)])
-    member, batch = SimpleNamespace(give_up=give_up), Batch("events", partition, 0, [], 0, 0)
+    member, batch = (
+        SimpleNamespace(dead_letter=dead_letter),
+        Batch("events", partition, 0, [], 0, 0),
+    )
     origin = origin_of(intake, "events")
     changes = Changes(event, system.world.now(), (member, batch, 0), source, origin)
     changes.intake, changes.number, intake.handled = intake, 1, 0

@@ -20,7 +20,7 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from chaos_worker import PATIENCE, SLOTS
+from chaos_worker import SESSION_TIMEOUT, SLOTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -49,7 +49,7 @@ COLUMNS: Final = {
 ERRORS: Final = "AskLost", "ActorStopped", "ConnectionError", "NotDelivered", "ServerFull"
 EVERYBODY: Final = frozenset(range(SLOTS))
 
-SURELY_SHORT: Final = 0.5 * PATIENCE
+SURELY_SHORT: Final = 0.5 * SESSION_TIMEOUT
 """The guide says 0.6. The difference is for the delays that are too small to be written down."""
 
 
@@ -207,7 +207,7 @@ class History:
                     merged.append((began, ended))
             for index, (first, ended) in enumerate(merged):
                 # After a proof, the server has heard of the process again.
-                until, total = min(first + PATIENCE, self._proved(ended)), 0.0
+                until, total = min(first + SESSION_TIMEOUT, self._proved(ended)), 0.0
                 for start, end in merged[index:]:
                     if start >= until:
                         break

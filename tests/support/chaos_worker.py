@@ -35,8 +35,8 @@ from effactor.interpreters import (
 from effactor.topics import Subscription, topic
 
 SLOTS: Final = 3
-PATIENCE: Final = 2.0
-LEASE: Final = 1.5 * PATIENCE  # longer than the patience, as with the defaults
+SESSION_TIMEOUT: Final = 2.0
+LEASE: Final = 1.5 * SESSION_TIMEOUT  # longer than the session timeout, as with the defaults
 TICK: Final = 0.02
 LATE: Final = 0.01
 """Seconds by which a tick may be late without being written down."""
@@ -182,7 +182,7 @@ async def live(url: str, slot: int) -> None:
     loop, ends, following = asyncio.get_running_loop(), asyncio.Event(), (slot + 1) % SLOTS
     loop.add_signal_handler(signal.SIGTERM, ends.set)
     delays = asyncio.create_task(_note_delays())
-    broker = RedisBroker(url, patience=PATIENCE)
+    broker = RedisBroker(url, session_timeout=SESSION_TIMEOUT)
     async with (
         ActorSystem("all", broker=broker, store="store.db") as shared,
         ActorSystem(f"slot-{slot}", broker=broker) as own,

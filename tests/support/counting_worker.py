@@ -15,7 +15,7 @@ from typing import Final
 from effactor.interpreters import KafkaBroker, RedisBroker
 from effactor.stream_agents import App, Record, StreamT
 
-PATIENCE: Final = 3
+SESSION_TIMEOUT: Final = 3
 PARTITIONS: Final = 6
 
 
@@ -35,12 +35,12 @@ class Shop:
 
     def __init__(self, name: str, url: str) -> None:
         broker = (
-            KafkaBroker(url.removeprefix("kafka://"), patience=PATIENCE)
+            KafkaBroker(url.removeprefix("kafka://"), session_timeout=SESSION_TIMEOUT)
             if url.startswith("kafka://")
-            else RedisBroker(url, prefix=f"{name}:", patience=PATIENCE)
+            else RedisBroker(url, prefix=f"{name}:", session_timeout=SESSION_TIMEOUT)
         )
         # On Redis, a worker that is paused keeps its partitions for a lease.
-        self.app = App(name, broker=broker, lease=PATIENCE + 1)
+        self.app = App(name, broker=broker, lease=SESSION_TIMEOUT + 1)
         self.sales = self.app.topic(f"{name}-sales", value_type=Sale, partitions=PARTITIONS)
         self.yielded = self.app.topic(f"{name}-yielded", value_type=Counted, partitions=1)
         self.sent = self.app.topic(f"{name}-sent", value_type=Sale, partitions=1)

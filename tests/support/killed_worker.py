@@ -52,7 +52,7 @@ async def sender(url: str, kind: str) -> None:
 async def main(url: str, kind: str, life: str) -> None:
     """Run a worker; in its first life it never ends the number 2."""
     Worker.waits = life == "first"
-    broker = RedisBroker(url, patience=2)
+    broker = RedisBroker(url, session_timeout=2)
     async with ActorSystem("workers", broker=broker) as system:
         VirtualActorRegistry(system, RedisRegistryStore())
         if kind == "mailbox":

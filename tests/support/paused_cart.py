@@ -40,16 +40,16 @@ class Cart(Actor[str], persistent="paused-cart"):
 CART = virtual(Cart, "ada")
 
 
-def shop(url: str, prefix: str, store: str, *, patience: float) -> ActorSystem:
+def shop(url: str, prefix: str, store: str, *, session_timeout: float) -> ActorSystem:
     """Return the system of one process."""
-    broker = RedisBroker(url, prefix=prefix, patience=patience)
+    broker = RedisBroker(url, prefix=prefix, session_timeout=session_timeout)
     system = ActorSystem("shop", broker=broker, store=store)
     VirtualActorRegistry(system, RedisRegistryStore())
     return system
 
 
 async def main(url: str, prefix: str, store: str) -> None:
-    async with shop(url, prefix, store, patience=2) as system:
+    async with shop(url, prefix, store, session_timeout=2) as system:
         await system.ask(CART, "tea")
         Cart.pauses = True
         for _ in range(2):

@@ -149,7 +149,7 @@ def test_who_wakes_after_its_lease_acknowledges_nothing() -> None:
     assert group.take(1, ends, LEASE - 1) is None
     assert group.next_change(ends, LEASE - 1) == LEASE
     second = group.take(1, ends, LEASE)
-    assert (first.first, second.first, second.tries) == (0, 0, 1)
+    assert (first.first, second.first, second.attempts) == (0, 0, 1)
     assert not group.acknowledge(0, first, 5, LEASE)
     assert group.acknowledged(0) == 0
     group.acknowledge(1, second, 1, LEASE)
@@ -194,12 +194,12 @@ def test_what_a_member_has_left_comes_one_by_one() -> None:
     assert taken == [*((offset, offset + 1) for offset in range(1, 9)), (9, 12)]
 
 
-def test_members_that_die_of_a_message_count_as_tries() -> None:
+def test_members_that_die_of_a_message_count_as_attempts() -> None:
     group, ends = group_of(0, 1)
     for member in range(4):
         group.join(member, LEASE)
         assigned = group.take(member, ends, 0.0)
-        assert assigned.tries == member
+        assert assigned.attempts == member
         group.acknowledge(member, assigned, 0, 0.0)
         group.leave(member)
 

@@ -116,7 +116,11 @@ def declare(subscribed: Any) -> type[Actor[Any]]:
         (lambda: Subscription(anything(int)), TypeError, "must be a Topic, a Prefix or a function"),
         (lambda: Prefix(anything(3)), TypeError, "Prefix: text must be a string, got 3"),
         (lambda: Subscription(orders, lease=0), ValueError, "lease must be a finite number"),
-        (lambda: Subscription(orders, tries=0), ValueError, "tries must be a whole number >= 1"),
+        (
+            lambda: Subscription(orders, max_attempts=0),
+            ValueError,
+            "max_attempts must be a whole number >= 1",
+        ),
         (
             lambda: Subscription(orders, undecodable=anything("drop")),
             ValueError,

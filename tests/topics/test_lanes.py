@@ -61,6 +61,6 @@ async def test_what_lanes_have_left_is_not_stored_and_its_first_comes_alone(worl
     assert stored == [False]
     first, second = two_lanes(broker, 0)
     again = take(first)
-    assert (again.tries, second.take()) == (1, None)
+    assert (again.attempts, second.take()) == (1, None)
     first.acknowledge(again, 1)
     assert take(second).offset_of(0) == 1

@@ -89,7 +89,7 @@ ACTORS: dict[str, Callable[[sqlite3.Connection], Actor[Any]]] = {
 
 def connected(name: str) -> ActorSystem:
     # A process counts as crashed if Redis gets no message from it for 2 seconds.
-    return ActorSystem(name, broker=RedisBroker(REDIS, patience=2))
+    return ActorSystem(name, broker=RedisBroker(REDIS, session_timeout=2))
 
 
 async def serve(name: str) -> None:

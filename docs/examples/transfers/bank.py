@@ -16,7 +16,9 @@ class Finding(Record):
 
 
 url = os.environ.get("EFFACTOR_BROKER", "")
-broker = KafkaBroker(url, patience=6) if url.startswith("kafka://") else MemoryBroker(encode=True)
+broker = (
+    KafkaBroker(url, session_timeout=6) if url.startswith("kafka://") else MemoryBroker(encode=True)
+)
 app = App("bank", broker=broker)
 branches = app.topic("transfers", partitions=4)  # for senders, whose data is not checked
 transfers = app.topic("transfers", value_type=Transfer, partitions=4)  # by account

@@ -21,7 +21,7 @@ from effactor.topics._broker import (
     Group,
     Output,
     Resent,
-    StoredLetter,
+    StoredDeadLetter,
     check_removed,
     no_group,
     no_partition,
@@ -75,7 +75,7 @@ class MemoryBroker(Broker):
         self._loop: asyncio.AbstractEventLoop | None = None  # of its systems
         self._logs: dict[str, _Log] = {}  # of the topics that have groups, or are retained
         self._latest: dict[str, dict[Key, Any]] = {}  # of the compact topics
-        self.letters: Final[dict[str, StoredLetter]] = {}  #: :meta private:
+        self.letters: Final[dict[str, StoredDeadLetter]] = {}  #: :meta private:
 
     @override
     def publish(
@@ -237,25 +237,29 @@ class MemoryBroker(Broker):
     @override
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
-    ) -> list[StoredLetter]:
+    ) -> list[StoredDeadLetter]:
         """List the messages that consumer groups have given up, the oldest first."""
         letters = self.letters.values()
         return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
 
     @override
-    async def resend(self, letter: StoredLetter) -> bool:
+    async def resend(self, dead_letter: StoredDeadLetter) -> bool:
         """Move a dead letter to the end of its partition, for the group that gave it up alone."""
-        if letter.entry in self.letters:
-            log = self._logs[letter.topic]
-            if letter.group not in log.groups:
-                raise no_group(letter)
-            log.add(letter.partition, Resent(letter.message, letter.group, letter.id), letter.key)
-        return await self.drop(letter)
+        if dead_letter.entry in self.letters:
+            log = self._logs[dead_letter.topic]
+            if dead_letter.group not in log.groups:
+                raise no_group(dead_letter)
+            log.add(
+                dead_letter.partition,
+                Resent(dead_letter.message, dead_letter.group, dead_letter.id),
+                dead_letter.key,
+            )
+        return await self.drop(dead_letter)
 
     @override
-    async def drop(self, letter: StoredLetter) -> bool:
+    async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter."""
-        return self.letters.pop(letter.entry, None) is not None
+        return self.letters.pop(dead_letter.entry, None) is not None
 
     def unacknowledged(self) -> Iterator[tuple[str, Any]]:
         """List the messages that some group has not acknowledged, each with its topic's name."""
@@ -432,7 +436,9 @@ class GroupMember:
         kept = log.partitions[found.partition]
         begin, end = found.first - kept.first, found.end - kept.first
         messages = list(islice(kept.messages, begin, end))
-        return Batch(self._topic, found.partition, found.first, messages, found.tries, found.lease)
+        return Batch(
+            self._topic, found.partition, found.first, messages, found.attempts, found.lease
+        )
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """Say how many messages have been handled; return whether to go on with the others."""
@@ -445,7 +451,7 @@ class GroupMember:
                 self._broker.accept(*publication)
             done(is_held)
         end = first + len(batch.messages)
-        assigned = Assigned(batch.partition, first, end, batch.tries, batch.lease)
+        assigned = Assigned(batch.partition, first, end, batch.attempts, batch.lease)
         now = asyncio.get_running_loop().time()
         goes_on = group.rules.acknowledge(self, assigned, first + handled, now)
         group.log.forget(batch.partition)
@@ -453,18 +459,18 @@ class GroupMember:
             group.wake()
         return goes_on
 
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+    def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores a message as a dead letter."""
         message, key = batch.messages[number]
         message = message.message if type(message) is Resent else message
         about = batch.topic, batch.partition, self._name, batch.id_of(number), reason
-        entry = f"{batch.place_of(number)}/{self._name}"
-        letter = StoredLetter(*about, key, message, datetime.now(UTC), entry)
+        entry = f"{batch.position_of(number)}/{self._name}"
+        letter = StoredDeadLetter(*about, key, message, datetime.now(UTC), entry)
         return Output(partial(self._broker.letters.update, {entry: letter}))
 
-    def count_try(self, batch: Batch, number: int) -> Output:
+    def count_attempt(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message."""
-        return Output(partial(self._group.rules.count_try, batch.partition))
+        return Output(partial(self._group.rules.count_attempt, batch.partition))
 
     def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group, which may end with its last member."""

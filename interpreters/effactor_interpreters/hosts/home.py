@@ -264,14 +264,14 @@ class StandIn(Actor[Any]):
 
     async def _hook(self, *hook: Any) -> Any:
         """Run a hook. A start whose host is lost begins again, at most once for each host."""
-        path, tries = self._own.ref.path, self._placement.size
+        path, attempts = self._own.ref.path, self._placement.size
         while not self._has_started:
             try:
                 value = await (self.link or await self._create()).ask("hook", path, *hook)
             except (Exception, asyncio.CancelledError) as error:
                 is_lost = isinstance(error, ConnectionError) and self.link and self.link.is_lost
                 await self._remove()
-                if not (is_lost and self._own.is_alive) or (tries := tries - 1) < 0:
+                if not (is_lost and self._own.is_alive) or (attempts := attempts - 1) < 0:
                     raise
             else:
                 self._early_hooks.append(hook)

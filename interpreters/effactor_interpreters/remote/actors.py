@@ -176,7 +176,7 @@ class PendingRequests:
 
     def _expire(self) -> None:
         """End the asks that have waited too long for a server that is gone. Tells wait for it."""
-        latest = _now() - self._session.patience
+        latest = _now() - self._session.session_timeout
         for request in list(self.requests.values()):
             if not request.is_tell and request.since <= latest:
                 self.lose(request)
@@ -391,7 +391,7 @@ class RemoteActors:
         processes = [each.decode() for each in result.result()[0]]
         loop = asyncio.get_running_loop()
         if processes:  # one may have been killed, and another have taken its place
-            until = (way.since or 0) + self._session.patience
+            until = (way.since or 0) + self._session.session_timeout
         else:  # after an outage, others connect a little later
             until = self._reconnected + CONNECTING
         if all(each.request.reply.done() for each in way.waiting):

@@ -27,7 +27,7 @@ from effactor.errors import (
     Unhandled,
 )
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import PAUSE, TRIES, Subscription, check_tries, topic
+from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Subscription, check_attempts, topic
 from effactor_interpreters.brokers.redis.broker import FULL_PAUSE, RedisBroker
 from effactor_interpreters.brokers.redis.client import decode, encode
 from effactor_interpreters.remote.actors import MOST_UNSENT, NO_STREAM, RemoteActors, Request
@@ -138,8 +138,8 @@ class Outbox:
     def _settle(self, unsent: _Unsent, result: list[bytes], *, is_first: bool) -> bool:
         """Tell the sender the outcome; return False if the message waits for room."""
         try:
-            tries = self._refusals * is_first
-            entry = self._broker.outcome(self._topic, self._capacity, [result], tries)
+            attempts = self._refusals * is_first
+            entry = self._broker.outcome(self._topic, self._capacity, [result], attempts)
             if entry == b"full" and self._waits(unsent.envelope):
                 return False
         except Exception as error:
@@ -424,7 +424,7 @@ class RedisMailbox(Mailbox):
         maxlen: Number of messages that the server stores, including those that the actor has
             fetched and not yet handled; None for no limit.
         overflow: The rule for a message that finds the mailbox full, see `MemoryMailbox`.
-        tries: Number of attempts to handle a message. Then it becomes a dead letter, which
+        max_attempts: Number of attempts to handle a message. Then it becomes a dead letter, which
             stays at the server: see `Broker.dead_letters`.
         pause: The pauses between the attempts, as in a `Subscription`.
         lease: Seconds for which a message stays with this actor if its process does not respond.
@@ -439,7 +439,7 @@ class RedisMailbox(Mailbox):
         maxlen: int | None = None,
         *,
         overflow: Overflow = "block",
-        tries: int = TRIES,
+        max_attempts: int = MAX_ATTEMPTS,
         pause: Schedule[Any] = PAUSE,
         lease: float = 60.0,
         codec: Codec | None = None,
@@ -448,14 +448,14 @@ class RedisMailbox(Mailbox):
         if maxlen is not None:
             count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
         check_choice("RedisMailbox", "overflow", overflow, get_args(Overflow))
-        check_tries("RedisMailbox", tries, pause)
+        check_attempts("RedisMailbox", max_attempts, pause)
         self.capacity = maxlen
         self.overflow: Final = overflow
         self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)
         self.codec: Final = codec or Codec()
         plain = topic(name, object, codec=self.codec)
         self.subscription: Final = Subscription(
-            plain, "mailbox", tries=tries, lease=lease, pause=pause
+            plain, "mailbox", max_attempts=max_attempts, lease=lease, pause=pause
         )
 
     @override

@@ -51,7 +51,7 @@ class RedisRegistryStore(RegistryStore):
     `VirtualActorRegistry(system, store=RedisRegistryStore())`. An actor starts in the process that
     needs it first, and the other processes send its messages there. If this process is dead, the
     next message starts the actor in another process. A process counts as dead if it had no contact
-    with the server for the broker's `patience`. If it is still running, it stops its virtual
+    with the server for the broker's `session_timeout`. If it is still running, it stops its virtual
     actors at that time, without `on_stopped`.
 
     Redis replicates asynchronously. So around a failure, an actor can run twice for a moment. Keep
@@ -98,12 +98,12 @@ class RedisRegistryStore(RegistryStore):
             return results[0].decode()
 
         try:
-            async with asyncio.timeout(session.patience):
+            async with asyncio.timeout(session.session_timeout):
                 while key not in self._held:
                     if holder := await session.call(self._claim(key), read=read):
                         return str(holder)
                     if key not in self._held:  # until the server has heard of this process again
-                        await asyncio.sleep(session.patience / 10)
+                        await asyncio.sleep(session.session_timeout / 10)
         except TimeoutError:
             raise ConnectionError(
                 f"cannot reach Redis at {session.address}, so {_path(key)} cannot start"
@@ -116,7 +116,7 @@ class RedisRegistryStore(RegistryStore):
 
         Raises:
             ActiveElsewhere: If another process has the actor.
-            ConnectionError: If the server cannot be reached for the broker's `patience`.
+            ConnectionError: If the server cannot be reached for the broker's `session_timeout`.
         """
         if await self._holder(key):
             raise ActiveElsewhere(f"{self._root}{_path(key)}")
@@ -134,7 +134,7 @@ class RedisRegistryStore(RegistryStore):
         session.send(("release", self._name, key))
         if session.presence.is_valid:  # else the server cannot be reached now
             with suppress(TimeoutError):
-                async with asyncio.timeout(session.patience):
+                async with asyncio.timeout(session.session_timeout):
                     await session.call()  # and so the call before
 
     @override

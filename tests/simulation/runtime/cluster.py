@@ -14,7 +14,7 @@ from effactor.interpreters import RedisBroker, RedisModel
 if TYPE_CHECKING:
     from simulation.runtime.play import Play
 
-PATIENCE: Final = 20 * LEASE
+SESSION_TIMEOUT: Final = 20 * LEASE
 DELAYS: Final = 30 * (0.0,) + 3 * (0.4,) + (2 * LEASE,)
 """Seconds that a command or a reply takes: with the last, a process pauses beyond its lease."""
 
@@ -29,7 +29,7 @@ class Process:
         self.cluster = cluster
         self.is_killed = False
         self.is_cut_off = False
-        self.broker = RedisBroker(self, patience=PATIENCE)
+        self.broker = RedisBroker(self, session_timeout=SESSION_TIMEOUT)
         self.system = ActorSystem(name, broker=self.broker)
         self.clients: list[Any] = []
 
@@ -102,10 +102,10 @@ class Cluster(ABC):
         self.struck.append(what)
         if what in {"server", "server forgets"}:
             server.stop(forgets=what == "server forgets")
-            await asyncio.sleep(choice([0.1, 3, 1.2 * PATIENCE]))
+            await asyncio.sleep(choice([0.1, 3, 1.2 * SESSION_TIMEOUT]))
             server.start()
         elif what == "cut off":
-            await choice(self.processes).cut_off(choice([3, 1.2 * PATIENCE]))
+            await choice(self.processes).cut_off(choice([3, 1.2 * SESSION_TIMEOUT]))
         elif what == "kill":
             await choice(self.processes[1:]).kill()
         elif what == "stop":

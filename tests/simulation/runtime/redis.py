@@ -7,8 +7,8 @@ from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from simulation.runtime.cluster import LOSSES, PATIENCE, STRIKES, Cluster
-from simulation.runtime.topics import LEASE, TRIES, Clerk, Hearer, Note, Record
+from simulation.runtime.cluster import LOSSES, SESSION_TIMEOUT, STRIKES, Cluster
+from simulation.runtime.topics import LEASE, MAX_ATTEMPTS, Clerk, Hearer, Note, Record
 
 from effactor.topics import Subscription, free_subscribe, topic
 
@@ -74,7 +74,7 @@ class Shop(Cluster):
         """Start a process with a member of each group."""
         process = await self.connect(f"process-{len(self.processes)}")
         for group in self.groups:
-            subscription = Subscription(self.notes, group, tries=TRIES, lease=LEASE)
+            subscription = Subscription(self.notes, group, max_attempts=MAX_ATTEMPTS, lease=LEASE)
             worker = partial(Worker, self.record, subscription, declares=True)
             await process.system.spawn(worker, group)
             self.record.begins.setdefault(group, len(self.record.places))
@@ -102,7 +102,7 @@ class Shop(Cluster):
         await self.start()
         for _ in range(20):
             if any(map(self.record.left, self.groups)):
-                await asyncio.sleep(PATIENCE)
+                await asyncio.sleep(SESSION_TIMEOUT)
         self.demand_all_handled("no message of a group is lost")
         await self.finish()
 
@@ -132,7 +132,7 @@ async def processes_in_calm(play: Play) -> None:
     tasks = [asyncio.create_task(shop.publish(publisher.system, key)) for key in "ab"]
     await shop.trouble(LOSSES)
     await asyncio.gather(*tasks)
-    await asyncio.sleep(PATIENCE)
+    await asyncio.sleep(SESSION_TIMEOUT)
     play.ledger.demand(sorted(heard) == sorted(shop.record.places), "all hear all, once", heard)
     shop.demand_all_handled("members that wait are woken for a message")
     await shop.ends()

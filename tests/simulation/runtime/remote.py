@@ -10,7 +10,7 @@ from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 
-from simulation.runtime.cluster import PATIENCE, STRIKES, Cluster
+from simulation.runtime.cluster import SESSION_TIMEOUT, STRIKES, Cluster
 from simulation.runtime.topics import LEASE
 
 from effactor import Actor, ActorRef, MemoryMailbox, Message, VirtualActorRegistry, handler
@@ -91,7 +91,7 @@ class Shop(Cluster):
     async def wait(self) -> None:
         """End the trouble, and wait for the senders."""
         self.is_calm = True
-        _, waiting = await asyncio.wait(self.tasks, timeout=20 * PATIENCE)
+        _, waiting = await asyncio.wait(self.tasks, timeout=20 * SESSION_TIMEOUT)
         self.play.ledger.demand(not waiting, "every ask and every tell ends", waiting)
         self.play.ledger.check()
         await asyncio.gather(*self.tasks)
@@ -177,7 +177,12 @@ class Shared(Shop):
     async def start(self) -> Process:
         process = await self.connect(f"process-{len(self.processes)}")
         mailbox = RedisMailbox(
-            process.broker, "orders", self.maxlen, overflow=self.overflow, tries=100, lease=LEASE
+            process.broker,
+            "orders",
+            self.maxlen,
+            overflow=self.overflow,
+            max_attempts=100,
+            lease=LEASE,
         )
         self.refs.append(await process.system.spawn(partial(Clerk, self), mailbox=mailbox))
         return process
@@ -217,7 +222,7 @@ async def mailboxes_of_processes(play: Play) -> None:
     await shop.wait()
     for _ in range(20):
         if set(shop.unaccounted()) | ({each.number for each in shop.begun} - shop.handled):
-            await asyncio.sleep(PATIENCE / 10)
+            await asyncio.sleep(SESSION_TIMEOUT / 10)
     if "server forgets" not in shop.struck:
         left = {*shop.unaccounted(), *(each.number for each in shop.begun)} - shop.handled
         play.ledger.demand(not left, "what was stored is handled to its end", left)

@@ -54,7 +54,7 @@ class Bank:
         self.numbers: list[list[int]] = [[], [], []]  # of the deals in each partition
         self.places: dict[str, int] = {}  # the partition of each account
         self.latest = Counter[str]()  # the last deal of each account that was begun
-        self.tries = Counter[int]()
+        self.attempts = Counter[int]()
         self.handled: dict[int, Deal] = {}  # in this order
         self.asked = set[int]()
         self.failed = set[int]()  # those that need not come again: left out, or their askers know
@@ -72,8 +72,8 @@ class Bank:
 
     def begins(self, deal: Deal) -> None:
         """Learn that an agent begins with a deal."""
-        self.tries[deal.number] += 1
-        if self.tries[deal.number] > 1:
+        self.attempts[deal.number] += 1
+        if self.attempts[deal.number] > 1:
             self.play.seen["again"] += 1
             return
         in_order = self.latest[deal.account] < deal.number
@@ -155,7 +155,7 @@ class Bank:
         counted = {deal.number for deal in self.counted()}
         letters = {each.message.number for each in self.letters() if each.target == "table recent"}
         # One that several workers had may have been late only for one that did not count.
-        others = {number for number in counted - late if self.tries[number] == 1}
+        others = {number for number in counted - late if self.attempts[number] == 1}
         is_right = late <= letters and not letters & others
         demand(is_right, "late events are dead letters", letters, late)
         demand(self.heard == counted, "sinks get what was handled", self.heard, counted)
@@ -189,7 +189,7 @@ class Worker:
         self.sums = app.Table("sums", default=int)
         self.recent = app.Table("recent", default=int, windows=windows)
         hears = app.agent(name="hears")(self.hears)
-        self.books = app.agent(deals, name="books", sink=[hears], tries=5)(self.book)
+        self.books = app.agent(deals, name="books", sink=[hears], max_attempts=5)(self.book)
 
     async def hears(self, stream: StreamT[int]) -> None:
         """Hear of all deals that were booked."""
@@ -212,7 +212,7 @@ class Worker:
                 self.sums[deal.account] += deal.cents
                 await asyncio.sleep(deal.seconds)
                 self.recent[deal.account] += deal.cents
-                if bank.tries[deal.number] <= deal.fails:
+                if bank.attempts[deal.number] <= deal.fails:
                     raise Boom(deal.number)
                 yield deal.number
             except BaseException:  # also if its sink fails
@@ -296,8 +296,8 @@ class LineMember:
     def __init__(self, line: Line, member: Member) -> None:
         self.line = line
         self.member = member
-        self.give_up = member.give_up
-        self.count_try = member.count_try
+        self.dead_letter = member.dead_letter
+        self.count_attempt = member.count_attempt
         self.acknowledgements: list[tuple[Batch, int, Sequence[Output]]] = []  # on their way
         self.timer: asyncio.TimerHandle | None = None  # when they arrive
 
@@ -430,7 +430,7 @@ async def events_on_their_way(play: Play) -> None:
     broker = MemoryBroker()
     partitions, sends = play.random.randint(1, 3), play.random.choice(["group_by", "through"])
     is_merged, ordered = play.chance(0.5), play.chance(0.5)
-    sums, latest, tries = Counter[str](), Counter[str](), Counter[int]()
+    sums, latest, attempts = Counter[str](), Counter[str](), Counter[int]()
     begun = set[int]()
     tables: list[Any] = []
 
@@ -442,12 +442,12 @@ async def events_on_their_way(play: Play) -> None:
         tables.append(table)
 
         def checked(deal: Deal) -> Deal:
-            tries[deal.number] += 1
-            if tries[deal.number] <= deal.fails:
+            attempts[deal.number] += 1
+            if attempts[deal.number] <= deal.fails:
                 raise Boom(deal.number)
             return deal
 
-        @app.agent(deals, name="books", tries=5)
+        @app.agent(deals, name="books", max_attempts=5)
         async def books(stream: StreamT[Deal]) -> AsyncIterator[int]:
             made = stream.map(checked)
             on = made.group_by("account") if sends == "group_by" else made.through(other)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor.topics import Batch, Listener, Output, Topic
 
 LEASE: Final = 5.0
-TRIES: Final = 3
+MAX_ATTEMPTS: Final = 3
 GROUPS: Final = ("billing", "audit")
 MESSAGES: Final = 6
 
@@ -66,7 +66,7 @@ class Record:
         self.play = play
         self.places: dict[int, int] = {}  # of each message, in the order of publishing
         self.begins: dict[str, int] = {}  # how many messages there were before each group
-        self.tries: Counter[tuple[str, int]] = Counter()
+        self.attempts: Counter[tuple[str, int]] = Counter()
         self.handled: Counter[tuple[str, int]] = Counter()
         self._latest: defaultdict[tuple[str, str], int] = defaultdict(int)
 
@@ -78,8 +78,8 @@ class Record:
     def handling(self, group: str, note: Note) -> Generator[None]:
         """Note that a handler of a group begins with a message, and that it has ended."""
         what = group, note.number
-        self.tries[what] += 1
-        if self.tries[what] == 1:
+        self.attempts[what] += 1
+        if self.attempts[what] == 1:
             place, latest = self.places[note.number], self._latest[group, note.key]
             self.play.ledger.demand(
                 place > latest, "the first deliveries of each key are in order", group, note
@@ -88,7 +88,7 @@ class Record:
         else:
             self.play.seen["handled again"] += 1
         yield
-        if self.tries[what] <= note.fails:
+        if self.attempts[what] <= note.fails:
             raise FAILURES[note.failure](note.number)
         self.handled[what] += 1
 
@@ -149,8 +149,8 @@ class WatchedMember:
         self.codec: Any = getattr(subscription.topics, "codec", None)
         self.take = member.take
         self.leave = member.leave
-        self.give_up = member.give_up
-        self.count_try = member.count_try
+        self.dead_letter = member.dead_letter
+        self.count_attempt = member.count_attempt
         self.member = member
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
@@ -230,7 +230,7 @@ class Office:
 
     def subscription(self, group: str) -> Subscription[Note]:
         """Draw how somebody subscribes for a group."""
-        return Subscription(self.notes, group, tries=TRIES, lease=LEASE)
+        return Subscription(self.notes, group, max_attempts=MAX_ATTEMPTS, lease=LEASE)
 
     async def member(self, group: str, where: ActorSystem | None = None) -> None:
         """Let an actor, a pool or a loop join a group."""
@@ -378,7 +378,7 @@ async def topics_in_trouble(play: Play) -> None:
 
     def make() -> Note:
         seconds = play.random.choice([0.0, 0.0, 0.0, 0.5, 2.0, 2 * LEASE])
-        fails = play.random.choice([0, 0, 0, 0, 1, TRIES])
+        fails = play.random.choice([0, 0, 0, 0, 1, MAX_ATTEMPTS])
         return _note(
             play, seconds=seconds, fails=fails, failure=play.random.choice(["boom", "skip", "halt"])
         )

@@ -17,7 +17,7 @@ from effactor.topics._broker import Broker, Group, check_removed
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics._broker import Listener, Member, StoredLetter
+    from effactor.topics._broker import Listener, Member, StoredDeadLetter
     from effactor.topics._topic import Key, Subscription, Topic
     from effactor_interpreters.brokers.kafka.connection import Connection
 
@@ -30,7 +30,7 @@ class Settings:
 
     servers: str
     start: str
-    patience: float
+    session_timeout: float
     creates: bool
     config: Mapping[str, Any]
 
@@ -46,9 +46,9 @@ class KafkaBroker(Broker):
         servers: One or more `host:port`, separated by commas or semicolons. Each may begin with
             `kafka://`. The default port is 9092.
         start: Where a new consumer group begins: at the oldest record, or `"now"`.
-        patience: Seconds without contact after which Kafka gives the partitions of a process to
-            others, and aborts its transaction. By default, servers allow no less than 6. A message
-            that Kafka has not stored after three times as long fails.
+        session_timeout: Seconds without contact after which Kafka gives the partitions of a process
+            to others, and aborts its transaction. By default, servers allow no less than 6. A
+            message that Kafka has not stored after three times as long fails.
         creates: Whether missing topics are created, also those for replies and dead letters.
         config: Settings of librdkafka for all clients, such as those for TLS and SASL.
 
@@ -62,7 +62,7 @@ class KafkaBroker(Broker):
         servers: str,
         *,
         start: Literal["earliest", "now"] = "earliest",
-        patience: float = 10,
+        session_timeout: float = 10,
         creates: bool = True,
         config: Mapping[str, Any] | None = None,
     ) -> None:
@@ -77,11 +77,13 @@ class KafkaBroker(Broker):
                 "and a password belong into config="
             )
         check_choice(where, "start", start, ("earliest", "now"))
-        number(where, "patience", patience, least=1)
+        number(where, "session_timeout", session_timeout, least=1)
         check_type(where, "creates", creates, bool, "True or False")
         imported(where, "confluent_kafka", "confluent-kafka", "kafka")
         imported(where, "msgspec", "msgspec", "kafka")
-        self._settings = Settings(",".join(hosts), start, patience, creates, dict(config or {}))
+        self._settings = Settings(
+            ",".join(hosts), start, session_timeout, creates, dict(config or {})
+        )
         self._connections: dict[asyncio.AbstractEventLoop, Connection] = {}
 
     @override
@@ -106,7 +108,7 @@ class KafkaBroker(Broker):
         """Connect.
 
         Raises:
-            ConnectionError: If no server answers within 8 seconds, or within `patience`.
+            ConnectionError: If no server answers within 8 seconds, or within `session_timeout`.
             PermissionError: If the server refuses the credentials.
         """
         await self._here.ask("cannot connect", "describe_cluster")
@@ -222,18 +224,18 @@ class KafkaBroker(Broker):
     @override
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
-    ) -> list[StoredLetter]:
+    ) -> list[StoredDeadLetter]:
         """List the messages that consumer groups have given up, the oldest first."""
         await self._here.read_letters(topic)
         letters = sorted((it for it, _ in self._here.letters.values()), key=lambda it: it.time)
         return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
 
     @override
-    async def resend(self, letter: StoredLetter) -> bool:
+    async def resend(self, dead_letter: StoredDeadLetter) -> bool:
         """Move a dead letter to the end of its partition. Other groups of effactor skip it."""
-        return await self._here.remove_letter(letter, resends=True)
+        return await self._here.remove_letter(dead_letter, resends=True)
 
     @override
-    async def drop(self, letter: StoredLetter) -> bool:
+    async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter."""
-        return await self._here.remove_letter(letter, resends=False)
+        return await self._here.remove_letter(dead_letter, resends=False)

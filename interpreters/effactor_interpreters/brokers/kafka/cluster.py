@@ -78,7 +78,7 @@ class Cluster:
         # Kafka sorts members by this id, so a process gets the same partitions of equal topics.
         self._client_id = f"effactor-{uuid4().hex[:12]}"
         self.loop: Final = asyncio.get_running_loop()
-        self.timeout: Final[float] = min(settings.patience, 8)  # of one request
+        self.timeout: Final[float] = min(settings.session_timeout, 8)  # of one request
         self.interval: Final[float] = self.timeout / 4  # between two looks at a topic
         self.topics: Final[dict[str, Known]] = {}
         self.tasks: Final[set[asyncio.Task[Any]]] = set()
@@ -110,7 +110,7 @@ class Cluster:
             "batch.size": min([2**17, *(it.limit // 2 for it in list(self.topics.values()))]),
             "message.max.bytes": _LARGEST,
             "queue.buffering.max.kbytes": _LARGEST // 2**10,
-            "message.timeout.ms": int(3000 * self.settings.patience),
+            "message.timeout.ms": int(3000 * self.settings.session_timeout),
             "topic.metadata.propagation.max.ms": 3000,
             "topic.metadata.refresh.interval.ms": int(1000 * self.interval),
             "metadata.max.age.ms": 900_000,  # else it follows the interval
@@ -120,7 +120,7 @@ class Cluster:
 
     def consumer(self, group: str | None = None) -> Any:
         """Make a consumer. Without a group, it reports the ends of partitions."""
-        session = int(1000 * self.settings.patience)
+        session = int(1000 * self.settings.session_timeout)
         defaults = {
             "session.timeout.ms": session,
             "heartbeat.interval.ms": min(session // 10, 1000),
@@ -222,7 +222,7 @@ class Cluster:
                     raise self.error("earlier requests have taken too long")
                 return await function(*values)
 
-        task = self.spawn(run(self.loop.time() + 3 * self.settings.patience))
+        task = self.spawn(run(self.loop.time() + 3 * self.settings.session_timeout))
         self.turns.add(task)
         task.add_done_callback(self.turns.discard)
         return task
@@ -241,10 +241,10 @@ class Cluster:
         thread.start()
         return thread, done
 
-    def within_patience(self, what: str, function: Callable[[], object]) -> None:
+    def within_session_timeout(self, what: str, function: Callable[[], object]) -> None:
         """Wait in a thread for a call that may ignore its timeout. If so, it is left running."""
         thread, done = self._start(function)
-        thread.join(self.settings.patience + 1)
+        thread.join(self.settings.session_timeout + 1)
         if not done.done():
             raise self.error(what)
         done.result()
@@ -411,7 +411,7 @@ class Cluster:
             for record in batch:
                 while not failed and not self.is_queued(producer, record, partial(report, record)):
                     producer.poll(TICK)
-            if producer.flush(self.settings.patience) or failed:
+            if producer.flush(self.settings.session_timeout) or failed:
                 failed.sort(key=lambda it: isinstance(it, ConnectionError))  # these follow others
                 raise failed[0] if failed else self.error("cannot write records")
 

@@ -28,7 +28,7 @@ from effactor_interpreters.brokers.kafka.records import NONE, ORIGIN, has_envelo
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
-    from effactor.topics._broker import Listener, StoredLetter
+    from effactor.topics._broker import Listener, StoredDeadLetter
     from effactor.topics._topic import Key, Subscription, Topic
     from effactor_interpreters.brokers.kafka.broker import Settings
     from effactor_interpreters.brokers.kafka.records import Record
@@ -43,7 +43,7 @@ class Connection(Cluster):
     def __init__(self, settings: Settings) -> None:
         super().__init__(settings)
         self.listeners: Final[dict[Listener, None]] = {}
-        self.letters: Final[dict[bytes, tuple[StoredLetter, Any]]] = {}  # with records, by key
+        self.letters: Final[dict[bytes, tuple[StoredDeadLetter, Any]]] = {}  # with records, by key
         self._letter_reader = Reader(self, self._receive_letter)  # from the first question on
         self._reader = Reader(self, self._receive)
         self._wanted: dict[str, list[Topic[Any]]] = {}  # by name, once for each `listen`
@@ -283,7 +283,7 @@ class Connection(Cluster):
             await self.in_thread(list_topics)
         await asyncio.gather(*(read_one(it) for it in names if it.endswith(records.LETTERS)))
 
-    async def remove_letter(self, letter: StoredLetter, *, resends: bool) -> bool:
+    async def remove_letter(self, letter: StoredDeadLetter, *, resends: bool) -> bool:
         """Delete a dead letter, after it was sent again if that is wanted."""
         await self.read_letters(letter.topic)
         if (key := letter.entry.encode()) not in self.letters:

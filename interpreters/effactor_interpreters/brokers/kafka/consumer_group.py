@@ -182,8 +182,8 @@ class LocalGroup:
     def _hold(self, numbers: list[int]) -> None:
         self._catching_up.cancel()
         if any(it.records for it in self.held):
-            tries = self.rules.tries
-            self._tried = {(it.number, it.offset): tries(at) for at, it in enumerate(self.held)}
+            attempts = self.rules.attempts
+            self._tried = {(it.number, it.offset): attempts(at) for at, it in enumerate(self.held)}
         self.held, self.is_open = [*map(_Held, numbers)], False
         self.rules, self.generation = ConsumerGroup([0] * len(numbers)), self.generation + 1
         for member, lease in self.members.items():
@@ -194,7 +194,7 @@ class LocalGroup:
         for place, held in enumerate(self.held):
             if new := records.get(held.number):
                 for _ in range(self._tried.pop((held.number, new[0].offset()), 0)):
-                    self.rules.count_try(place)
+                    self.rules.count_attempt(place)
                 held.records += new
                 held.size, held.end = held.size + sum(map(len, new)), new[-1].offset() + 1
             held.end = max(held.end, ends.get(held.number, -1))
@@ -335,23 +335,25 @@ class _Session:
             cluster.on_loop(group.stored(offsets, records, outputs))
 
     def _transact(self, offsets: list[Any], records: list[Record]) -> None:
-        cluster, patience = self._cluster, self._cluster.settings.patience
+        cluster, session_timeout = self._cluster, self._cluster.settings.session_timeout
         if self._producer is None:
-            limit = int(1000 * patience)
+            limit = int(1000 * session_timeout)
             timeouts = {"transaction.timeout.ms": limit, "message.timeout.ms": limit}
             # A producer that begins again with the bootstrap servers waits for a coordinator that
             # it has dropped (librdkafka, issue 5511). We make a new one after a failure anyway.
             own = {"transactional.id": uuid4().hex, "metadata.recovery.strategy": "none"}
             self._producer = cluster.producer(**timeouts, **own)
-            self._producer.init_transactions(patience)
+            self._producer.init_transactions(session_timeout)
         self._producer.begin_transaction()
         try:
             cluster.write(self._producer, records)
             if offsets:  # this call can ignore its timeout (librdkafka, issue 5456)
                 send = self._producer.send_offsets_to_transaction
-                sending = partial(send, offsets, self._generation, patience)
-                cluster.within_patience(f"cannot commit the offsets of {self._name!r}", sending)
-            self._producer.commit_transaction(patience)
+                sending = partial(send, offsets, self._generation, session_timeout)
+                cluster.within_session_timeout(
+                    f"cannot commit the offsets of {self._name!r}", sending
+                )
+            self._producer.commit_transaction(session_timeout)
         except Exception:
             with suppress(kafka.KafkaException):
                 self._producer.abort_transaction(2)
@@ -384,7 +386,9 @@ class KafkaMember:
         messages = _Messages([read(record, opens=opens) for record in records])
         messages.records, messages.place = records, found.partition
         lease, ids = group.generation * _LEASES + found.lease, [*map(kafka.Message.offset, records)]
-        return Batch(group.topic.name, held.number, found.first, messages, found.tries, lease, ids)
+        return Batch(
+            group.topic.name, held.number, found.first, messages, found.attempts, lease, ids
+        )
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """As `Member.acknowledge`. The next commit stores it."""
@@ -401,7 +405,7 @@ class KafkaMember:
             output.done(is_held)
         if not is_held:
             return False
-        assigned = Assigned(place, batch.first, batch.first + len(batch.ids), batch.tries, lease)
+        assigned = Assigned(place, batch.first, batch.first + len(batch.ids), batch.attempts, lease)
         now, held = group.cluster.loop.time(), group.held[place]
         end = batch.first + handled
         goes_on = rules.acknowledge(self, assigned, end, now, releases=not group.is_open)
@@ -412,19 +416,21 @@ class KafkaMember:
             group.wake()
         return goes_on
 
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+    def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that writes a message to the topic of dead letters."""
         group, record = self._group, cast("_Messages", batch.messages).records[number]
         try:
             letter = group.cluster.check(write_letter(record, batch, number, group.name, reason))
         except Unencodable as error:
-            reason = f"the record is only at {batch.place_of(number)} ({error.reason}): {reason}"
+            reason = f"the record is only at {batch.position_of(number)} ({error.reason}): {reason}"
             letter = write_letter(None, batch, number, group.name, reason)
         return Output(letter)
 
-    def count_try(self, batch: Batch, number: int) -> Output:
+    def count_attempt(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message, in this process."""
-        return Output(partial(self._group.rules.count_try, cast("_Messages", batch.messages).place))
+        return Output(
+            partial(self._group.rules.count_attempt, cast("_Messages", batch.messages).place)
+        )
 
     def leave(self, *, is_tried: bool = True) -> None:
         """Leave the group. After the last member, the consumer commits and leaves, too."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from effactor._quoting import error_text
-from effactor.topics._broker import Resent, StoredLetter
+from effactor.topics._broker import Resent, StoredDeadLetter
 from effactor.topics._codecs import Codec, Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 
@@ -162,7 +162,7 @@ def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str
     """
     why = reason.encode(errors="backslashreplace")
     ours: dict[str, Any] = {_GROUP: group, _ID: batch.id_of(number), _REASON: why}
-    topic, key = letters_of(batch.topic), f"{batch.place_of(number)}/{group}".encode()
+    topic, key = letters_of(batch.topic), f"{batch.position_of(number)}/{group}".encode()
     if record is None:
         return Record(topic, b"", key, ours)
     ours[_ITS_KEY], value = record.key(), record.value()
@@ -172,7 +172,7 @@ def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str
     return Record(topic, value, key, ours, None, foreign)
 
 
-def read_letter(record: Any) -> StoredLetter | None:
+def read_letter(record: Any) -> StoredDeadLetter | None:
     """Describe a record of a topic of dead letters; None if it is none."""
     headers = dict[str, Any](record.headers() or ())
     with suppress(KeyError, ValueError):
@@ -182,11 +182,11 @@ def read_letter(record: Any) -> StoredLetter | None:
         resent, key = _read_all(record.value(), key, record.headers(), opens=False)
         time = datetime.fromtimestamp(record.timestamp()[1] / 1000, UTC)
         about = topic, int(partition), _text(headers[_GROUP]), name, reason
-        return StoredLetter(*about, key, resent.message, time, _text(record.key()))
+        return StoredDeadLetter(*about, key, resent.message, time, _text(record.key()))
     return None
 
 
-def resent(record: Any, letter: StoredLetter) -> Record:
+def resent(record: Any, letter: StoredDeadLetter) -> Record:
     """Return the record that gives a dead letter back to its group."""
     if _ITS_KEY not in (headers := dict[str, Any](record.headers())):
         what = f"{letter.id} cannot be sent again: its dead letter only names its place"

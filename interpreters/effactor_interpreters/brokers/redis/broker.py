@@ -48,7 +48,7 @@ from effactor_interpreters.brokers.redis.session import Session
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.topics._broker import Listener, Member, StoredLetter
+    from effactor.topics._broker import Listener, Member, StoredDeadLetter
     from effactor.topics._topic import Key, Subscription, Topic
 
 
@@ -106,7 +106,7 @@ class RedisBroker(Broker):
         capacity: Number of messages that a partition keeps for its groups.
         overflow: What happens to a message for a full partition: the sender waits (`"block"`) or
             gets `MailboxFull` (`"reject"`), or the oldest message is dropped (`"drop_oldest"`).
-        patience: Seconds without contact to the server after which a process counts as dead.
+        session_timeout: Seconds without contact to the server after which a process counts as dead.
         codec: Encodes messages and replies between actors whose types neither a handler nor the
             message declares.
     """
@@ -118,7 +118,7 @@ class RedisBroker(Broker):
         prefix: str = "effactor:",
         capacity: int = 100_000,
         overflow: Literal["block", "reject", "drop_oldest"] = "block",
-        patience: float = 10.0,
+        session_timeout: float = 10.0,
         codec: Codec | None = None,
     ) -> None:
         """Create the broker. The first system that uses it connects to the server."""
@@ -126,11 +126,11 @@ class RedisBroker(Broker):
         self.capacity: int = count(where, "capacity", capacity)
         check_choice(where, "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
-        number(where, "patience", patience, least=0.1)
+        number(where, "session_timeout", session_timeout, least=0.1)
         self.codec: Final = codec or Codec()
         check_type(where, "prefix", prefix, str, "a str")
         check_type(where, "codec", self.codec, Codec, "a Codec")
-        self._new_session = partial(Session, *redis_clients(where, server), prefix, patience)
+        self._new_session = partial(Session, *redis_clients(where, server), prefix, session_timeout)
         self._inherited: list[Session] = []
         self._begin()
 
@@ -247,15 +247,15 @@ class RedisBroker(Broker):
             self._send(sending, 0)
         return self._heard(stored) if topic.compact else stored
 
-    def _send(self, sending: _Sending, tries: int) -> None:
-        """Send a message; *tries* is 0, or counts from 1 if it is the first of those that wait."""
+    def _send(self, sending: _Sending, attempts: int) -> None:
+        """Send a message; *attempts* is 0, or counts from 1 for the first of those that wait."""
         call = self.session.call(*sending.commands, adds=True)
-        call.add_done_callback(partial(self._sent, sending, tries))
+        call.add_done_callback(partial(self._sent, sending, attempts))
 
-    def _sent(self, sending: _Sending, tries: int, call: asyncio.Future[Any]) -> None:
+    def _sent(self, sending: _Sending, attempts: int, call: asyncio.Future[Any]) -> None:
         topic, message, _, stored = sending
         try:
-            entry = self.outcome(topic, self.capacity, call.result(), tries)
+            entry = self.outcome(topic, self.capacity, call.result(), attempts)
             if entry == b"full" and self._overflow == "reject":
                 raise MailboxFull(f"the topic {topic.name}", message, self.capacity)
             if entry != b"full" and not stored.done():
@@ -263,20 +263,20 @@ class RedisBroker(Broker):
         except Exception as error:
             if not stored.done():
                 stored.set_exception(error)
-        if not (tries or stored.done()):
+        if not (attempts or stored.done()):
             self._waiting.setdefault(sending.place, deque()).append(sending)
         if self._waiting and (line := self._waiting.get(sending.place)) and line[0] is sending:
-            pause = 0 if stored.done() else min(FULL_PAUSE, 0.005 * (1 + tries**2))
-            stored.get_loop().call_later(pause, self._send_first, sending.place, tries + 1)
+            pause = 0 if stored.done() else min(FULL_PAUSE, 0.005 * (1 + attempts**2))
+            stored.get_loop().call_later(pause, self._send_first, sending.place, attempts + 1)
 
-    def _send_first(self, place: tuple[str, int], tries: int) -> None:
+    def _send_first(self, place: tuple[str, int], attempts: int) -> None:
         """Go on with the first message that still waits for room in a partition."""
         line = self._waiting[place]
         while line and line[0].stored.done():
             line.popleft()
-            tries = 1
+            attempts = 1
         if line:
-            self._send(line[0], tries)
+            self._send(line[0], attempts)
         else:
             del self._waiting[place]
 
@@ -339,7 +339,7 @@ class RedisBroker(Broker):
         )
 
     def outcome(
-        self, topic: Topic[Any], capacity: int, results: list[Any], tries: int = 0
+        self, topic: Topic[Any], capacity: int, results: list[Any], attempts: int = 0
     ) -> bytes:
         """Read what the server says of a message: the number of our own entry, b"", or b"full".
 
@@ -349,10 +349,10 @@ class RedisBroker(Broker):
         if groups:
             self._groups[topic.name] = groups
         if slowest == TEMPORARY.encode():  # the first agent, which has not started
-            if (entry != b"full" or tries == WARN_AFTER) and topic.name not in self._unread:
+            if (entry != b"full" or attempts == WARN_AFTER) and topic.name not in self._unread:
                 self._unread.add(topic.name)
                 warn_of_no_agent(topic.name)
-        elif entry == b"full" and tries == WARN_AFTER:
+        elif entry == b"full" and attempts == WARN_AFTER:
             text = (
                 "a sender has waited 10 s for room in %s: the group %s has not handled %d messages"
             )
@@ -484,9 +484,9 @@ class RedisBroker(Broker):
     @override
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
-    ) -> list[StoredLetter]:
+    ) -> list[StoredDeadLetter]:
         """List the messages that consumer groups and mailboxes have given up, the oldest first."""
-        found: list[StoredLetter] = []
+        found: list[StoredDeadLetter] = []
         key, after = f"{self.session.prefix}dead-letters", "-"
         while page := (await self.session.call(("XRANGE", key, after, "+", "COUNT", 100)))[0]:
             read, after = [read_letter(*entry) for entry in page], b"(" + page[-1][0]
@@ -494,19 +494,19 @@ class RedisBroker(Broker):
         return found
 
     @override
-    async def resend(self, letter: StoredLetter) -> bool:
+    async def resend(self, dead_letter: StoredDeadLetter) -> bool:
         """Move a dead letter to the end of its partition, for the group that gave it up alone."""
-        where = letter.topic, letter.partition, letter.group, letter.id
-        (moved,) = await self.session.call(("resend", letter.entry, *where), once=True)
+        where = dead_letter.topic, dead_letter.partition, dead_letter.group, dead_letter.id
+        (moved,) = await self.session.call(("resend", dead_letter.entry, *where), once=True)
         if moved is None:
-            raise no_group(letter)
+            raise no_group(dead_letter)
         return bool(moved)
 
     @override
-    async def drop(self, letter: StoredLetter) -> bool:
+    async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter."""
         key = f"{self.session.prefix}dead-letters"
-        return any(await self.session.call(("XDEL", key, letter.entry), once=True))
+        return any(await self.session.call(("XDEL", key, dead_letter.entry), once=True))
 
     # ------------------------------------------------------------ compact topics
 

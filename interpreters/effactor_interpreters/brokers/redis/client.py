@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 
 from effactor._arguments import imported
 from effactor._quoting import quoted
-from effactor.topics._broker import MALFORMED, Resent, StoredLetter
+from effactor.topics._broker import MALFORMED, Resent, StoredDeadLetter
 from effactor.topics._codecs import Encoded
 
 if TYPE_CHECKING:
@@ -218,7 +218,7 @@ def read_entry(fields: list[bytes]) -> tuple[Any, Any]:
     return message, key
 
 
-def read_letter(entry: bytes, fields: list[bytes]) -> StoredLetter:
+def read_letter(entry: bytes, fields: list[bytes]) -> StoredDeadLetter:
     """Read an entry of the stream of dead letters."""
     message, key = read_entry(fields[2:4])
     if message is MALFORMED:
@@ -230,4 +230,6 @@ def read_letter(entry: bytes, fields: list[bytes]) -> StoredLetter:
         )
     except ValueError:  # it must not hide the others, and can be dropped
         topic, partition, group, name, reason = "", 0, "", entry.decode(), "its entry is malformed"
-    return StoredLetter(topic, partition, group, name, reason, key, message, time, entry.decode())
+    return StoredDeadLetter(
+        topic, partition, group, name, reason, key, message, time, entry.decode()
+    )

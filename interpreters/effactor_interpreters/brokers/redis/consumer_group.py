@@ -9,12 +9,13 @@ Redis keeps the offsets, the pending entries, and how often each was delivered.
 - **Dead or busy?** A process whose handler blocks the event loop is as silent as a dead one. But
   its kernel keeps its connections open. So a lease ends early only if the inbox of its process has
   expired, and its `Witness` is gone, too.
-- **Shares** only say who tries. Members attend a few times within the patience, and the server
-  divides the partitions among those that have. A message wakes one member of each group, so its
-  cost does not depend on their number. A member that is stuck for a lease steps back by itself,
+- **Shares** only say who tries. Members attend a few times within the session timeout, and the
+  server divides the partitions among those that have. A message wakes one member of each group, so
+  its cost does not depend on their number. A member that is stuck for a lease steps back by itself,
   and one that does not attend is struck off. Each change wakes all, to learn their shares.
-- **Tries.** What a member has left goes to the consumer "-", and comes one by one. Only its first
-  entry keeps its count, so a message that kills processes uses up no tries of its neighbours.
+- **Attempts.** What a member has left goes to the consumer "-", and comes one by one. Only its
+  first entry keeps its count, so a message that kills processes uses up no attempts of its
+  neighbours.
 - **Each call can be repeated**, by its nature or by `once`. Ids are never used again, so an old
   acknowledgement does nothing at a server that has lost data.
 
@@ -117,12 +118,12 @@ class Witness:
                             if "maxmemory" in str(reply):
                                 break  # Redis 8 refuses it while it is full: try again later
                             text = "a handler that blocks for %g s may be repeated; allow &%s*: %s"
-                            _log.warning(text, session.patience, session.prefix, reply)
+                            _log.warning(text, session.session_timeout, session.prefix, reply)
                         self.has_tried.set()
             finally:
                 self.has_tried.set()
                 await client.close()
-            await asyncio.sleep(session.patience / 2)
+            await asyncio.sleep(session.session_timeout / 2)
             if not session.presence.is_valid:
                 return  # the next connection of the session brings a new witness
 
@@ -145,8 +146,9 @@ class RedisMember:
         self._topic: Topic[Any] = topic
         self._group = str(subscription.group)
         self._clock = asyncio.get_running_loop().time
-        # For so long attending counts: with a short lease, others need not wait for the patience.
-        self._span = min(session.patience, max(self._lease, session.patience / 4))
+        # For so long attending counts: with a short lease, others need not wait for the session
+        # timeout.
+        self._span = min(session.session_timeout, max(self._lease, session.session_timeout / 4))
         self._partitions: list[_Partition] = []  # known when it has attended
         self._share: deque[_Partition] = deque()  # in the order in which they are tried
         self._ready: Batch | None = None
@@ -202,14 +204,14 @@ class RedisMember:
         self._changed.set()
         return is_left and not partition.has_stopped
 
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+    def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores a message as a dead letter."""
         held = self._of(batch).batches.get(id(batch))  # if not, the output is not used
         about = encode([batch.topic, batch.partition, self._group, batch.id_of(number), reason])
-        command = "give_up", batch.topic, batch.partition, held and held[1][number], about
+        command = "dead_letter", batch.topic, batch.partition, held and held[1][number], about
         return Output(Publication(self._topic, [command], len))
 
-    def count_try(self, batch: Batch, number: int) -> Output:
+    def count_attempt(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of a message, as Redis does a delivery."""
         held = self._of(batch).batches.get(id(batch))
         stream = f"{self._session.prefix}topic:{batch.topic}:{batch.partition}"
@@ -329,7 +331,7 @@ class RedisMember:
         except OSError:
             partition.news = maxsize
             raise
-        wait, has_more, tries, lease, entries = found
+        wait, has_more, attempts, lease, entries = found
         if has_more:
             partition.news = max(partition.news, news)
         if wait:
@@ -347,7 +349,7 @@ class RedisMember:
         names = [name for name, _ in entries]
         places, ids = zip(*(map(int, name.split(b"-")) for name in names), strict=True)
         messages = [read_entry(fields) for _, fields in entries]
-        batch = Batch(where[0], where[1], places[0] - 1, messages, tries, partition.lease, ids)
+        batch = Batch(where[0], where[1], places[0] - 1, messages, attempts, partition.lease, ids)
         partition.batches[id(batch)] = batch, names
         partition.open |= dict.fromkeys(names)
         partition.last, partition.until = names[-1], sent + self._lease

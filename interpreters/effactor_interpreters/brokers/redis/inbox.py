@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 BEATS: Final = 4
-"""How often a process reports to the server within its patience."""
+"""How often a process reports to the server within its session timeout."""
 
 
 @final
@@ -32,10 +32,10 @@ class Presence:
         expirations: Called when the lease ends, and at each beat until there is a new one.
     """
 
-    def __init__(self, patience: float) -> None:
-        """Begin without a lease; each one lasts *patience* seconds."""
+    def __init__(self, session_timeout: float) -> None:
+        """Begin without a lease; each one lasts *session_timeout* seconds."""
         self.expirations: Final[list[Callable[[], None]]] = []
-        self._patience = patience
+        self._session_timeout = session_timeout
         self._until = -inf
         self._timer: asyncio.TimerHandle | None = None
 
@@ -46,7 +46,7 @@ class Presence:
 
     def extend(self, since: float) -> None:
         """Learn that the server has heard of this process, at this time of the loop or later."""
-        loop, until = asyncio.get_running_loop(), since + self._patience
+        loop, until = asyncio.get_running_loop(), since + self._session_timeout
         if until > max(loop.time(), self._until):
             self.end()
             self._until, self._timer = until, loop.call_at(until, self._expire)
@@ -59,7 +59,9 @@ class Presence:
 
     def _expire(self) -> None:
         self._until = -inf
-        self._timer = asyncio.get_running_loop().call_later(self._patience / BEATS, self._expire)
+        self._timer = asyncio.get_running_loop().call_later(
+            self._session_timeout / BEATS, self._expire
+        )
         for expired in self.expirations:
             expired()
 

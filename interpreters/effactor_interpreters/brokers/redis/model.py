@@ -193,7 +193,7 @@ class ModelClient:
         is_late = False
         while True:
             self._check()
-            patience = None
+            session_timeout = None
             if self._commands:
                 if self._server.failing is not None:
                     is_done, self._server.failing = self._server.failing, None
@@ -208,11 +208,11 @@ class ModelClient:
                     self._commands.popleft()
                     await self._travel()
                     return reply
-                patience = command[command.index("BLOCK") + 1] / 1000
+                session_timeout = command[command.index("BLOCK") + 1] / 1000
                 self.stream = _to_bytes(command[-2])
             self.changed.clear()
             try:
-                async with asyncio.timeout(patience):
+                async with asyncio.timeout(session_timeout):
                     await self.changed.wait()
             except TimeoutError:
                 is_late = True

@@ -69,17 +69,17 @@ end
 function own.processes_of(name) return living(prefix .. 'system:' .. name) end
 
 -- Let a key outlast the caller's inbox. Only one of the processes that share it has to extend it.
-function own.keep(key, patience)
-  return redis.call('PTTL', key) < 1.5 * patience and redis.call('PEXPIRE', key, 2 * patience)
+function own.keep(key, timeout)
+  return redis.call('PTTL', key) < 1.5 * timeout and redis.call('PEXPIRE', key, 2 * timeout)
 end
 
 -- Be in a set of processes. The dead are taken out, and the set ends after its last process.
-function own.stay(set, patience)
+function own.stay(set, session_timeout)
   local is_new = redis.call('SADD', set, process) == 1
   local topic = is_new and set:match('^subscribers:(.*)', #prefix + 1)
   local heard = topic == '' and redis.call('SMEMBERS', prefix .. 'topics') or {topic or nil}
   for _, each in ipairs(heard) do redis.call('HDEL', key_of(each), 'quiet') end
-  if own.keep(set, patience) then living(set) end
+  if own.keep(set, session_timeout) then living(set) end
 end
 
 -- ------------------------------------------------------------ topics; see consumer_group.py
@@ -313,16 +313,16 @@ function own.fits(topic, partitions)
   return known == partitions and 1 or known
 end
 
--- Free the pending entries of a member. Return the tries of the first one.
+-- Free the pending entries of a member. Return the attempts of the first one.
 function own.give_back(stream, group, member, has_begun)
   local pending = redis.call('XPENDING', stream, group, '-', '+', 1000000000, member)
-  local tries = pending[1] and math.max(0, pending[1][4] - 1 + has_begun) or 0
+  local attempts = pending[1] and math.max(0, pending[1][4] - 1 + has_begun) or 0
   for index, entry in ipairs(pending) do
-    local count = index == 1 and tries or 0
+    local count = index == 1 and attempts or 0
     redis.call('XCLAIM', stream, group, '-', 0, entry[1], 'RETRYCOUNT', count, 'JUSTID')
   end
   redis.call('XGROUP', 'DELCONSUMER', stream, group, member)
-  return tries
+  return attempts
 end
 
 local function is_dead(other)
@@ -332,10 +332,10 @@ local function is_dead(other)
 end
 
 -- Give a member entries up to a place. It has read up to `last`, and has those up to `after`, or
--- none. Return: milliseconds to wait; whether there may be more; the tries of the first entry; if
--- the partition has changed hands, the time; and the entries.
+-- none. Return: milliseconds to wait; whether there may be more; the attempts of the first entry;
+-- if the partition has changed hands, the time; and the entries.
 function own.take(topic, partition, group, member, last, after, place)
-  local stream, tries, entries, bytes = key_of(topic, partition), 0, {}, 0
+  local stream, attempts, entries, bytes = key_of(topic, partition), 0, {}, 0
   local _, about = find(try('XINFO', 'GROUPS', stream), group, 2)
   if not about then
     -- Only the stream may be lost. All groups begin again, or this one would delete their entries.
@@ -351,14 +351,14 @@ function own.take(topic, partition, group, member, last, after, place)
     if not first or first[2] ~= member then return {1000, 1, 0, 0, {}} end
     redis.call('XCLAIM', stream, group, member, 0, first[1], 'JUSTID')
   elseif first and first[2] == '-' then
-    tries = first[4]
+    attempts = first[4]
   elseif first then
     -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
     local left = first[2] == member and 0 or (first[2]:match('%d+$') or 0) - first[3]
     if left > 0 and not is_dead(first[2]:match('^[^/]*')) then
       return {math.min(left, 20 + first[3] / 4), 1, 0, 0, {}}
     end
-    tries = own.give_back(stream, group, first[2], first[2] == member and 0 or 1)
+    attempts = own.give_back(stream, group, first[2], first[2] == member and 0 or 1)
   end
   local from, has_more = first and (after == '' and '-' or '(' .. after), 1
   while #entries < 100 and bytes < 1000000 do
@@ -379,8 +379,8 @@ function own.take(topic, partition, group, member, last, after, place)
     end
   end
   local is_new = entries[1] and after == '' and (first or about[8] ~= last)
-  tries = first and entries[1] and entries[1][1] == first[1] and tries or 0
-  return {0, has_more, tries, is_new and microseconds() or 0, entries}
+  attempts = first and entries[1] and entries[1][1] == first[1] and attempts or 0
+  return {0, has_more, attempts, is_new and microseconds() or 0, entries}
 end
 
 -- Add an entry to a partition, and wake who reads it. `at` has the fields `N`, `id` and `wake:N`.
@@ -460,13 +460,13 @@ function own.replay(topic)
 end
 
 -- Take a virtual actor and return '', or return the other process that has it.
-function own.claim(name, key, patience)
+function own.claim(name, key, session_timeout)
   local actors = prefix .. 'virtual:' .. name
   local holder = redis.call('HGET', actors, key) or process
   local serves = holder ~= process and redis.call('SISMEMBER', prefix .. 'system:' .. name, holder)
   if serves == 1 and is_alive(holder) then return holder end
   redis.call('HSET', actors, key, process)
-  own.keep(actors, patience)
+  own.keep(actors, session_timeout)
   return ''
 end
 
@@ -486,7 +486,7 @@ function own.sweep(actors, cursor)
 end
 
 -- Copy an entry of a partition to the dead letters. It must come before the entry is deleted.
-function own.give_up(topic, partition, entry, about)
+function own.dead_letter(topic, partition, entry, about)
   local found = redis.call('XRANGE', key_of(topic, partition), entry, entry)[1]
   local letters = prefix .. 'dead-letters'
   return found and redis.call('XADD', letters, '*', 'about', about, unpack(found[2]))

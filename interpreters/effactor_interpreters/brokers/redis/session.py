@@ -68,21 +68,21 @@ class Session:
     """
 
     def __init__(
-        self, connect: Callable[[], Client], address: str, prefix: str, patience: float
+        self, connect: Callable[[], Client], address: str, prefix: str, session_timeout: float
     ) -> None:
         """Begin unconnected; the first call, or `start`, connects."""
         self.address: Final = address
         self.prefix: Final = prefix
         self.place: Final = f"{address} {prefix}"  # the same for those who share keys
-        self.patience: Final = patience
-        self.milliseconds: Final = round(1000 * patience)  # as the server takes it
+        self.session_timeout: Final = session_timeout
+        self.milliseconds: Final = round(1000 * session_timeout)  # as the server takes it
         self.process: Final = uuid4().hex  # the name of the inbox
         self.inbox: Final = ProcessInbox(f"{prefix}inbox:{self.process}")
         self.renewals: Final[list[Callable[[], None]]] = []  # called when there is a new inbox
         self.reconnections: Final[list[Callable[[], None]]] = []  # called after each of them
         self.beats: Final[list[Callable[[], None]]] = []  # called a few times in this time
         self.repeated: Final[dict[str, tuple[Any, ...]]] = {}  # with each sign of life, by key
-        self.presence: Final = Presence(patience)
+        self.presence: Final = Presence(session_timeout)
         self.connect: Final = connect
         self._queued: deque[_Call] = deque()
         self._sent: list[_Call] = []  # the batch that is under way
@@ -222,12 +222,12 @@ class Session:
         while True:
             calls, entries, began = self.connect(), self.connect(), clock()
             try:
-                # While the lease can be saved, tries are short, and follow each other closely.
+                # While the lease can be saved, attempts are short, and follow each other closely.
                 async with asyncio.timeout(hurry if self.presence.is_valid else CONNECTING):
                     await calls.connect()
                     await entries.connect()
                     await self._greet(calls)
-                pause, hurry = _SHORTEST_PAUSE, self.patience / 10 + 2 * (clock() - began)
+                pause, hurry = _SHORTEST_PAUSE, self.session_timeout / 10 + 2 * (clock() - began)
                 await self._use(calls, entries)
             except Exception as caught:
                 error = caught
@@ -236,7 +236,9 @@ class Session:
                 await entries.close()
             if not await self._goes_on(error):
                 return
-            await asyncio.sleep(min(pause, self.patience / 40) if self.presence.is_valid else pause)
+            await asyncio.sleep(
+                min(pause, self.session_timeout / 40) if self.presence.is_valid else pause
+            )
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     async def _greet(self, client: Client) -> None:
@@ -261,7 +263,7 @@ class Session:
         assert self._started is not None
         if not self._started.done():
             self._started.set_result(None)
-            self._next_beat = sent + self.patience / BEATS
+            self._next_beat = sent + self.session_timeout / BEATS
             return
         if not replies[2]:
             later, self._queued = self._queued, deque()
@@ -351,7 +353,7 @@ class Session:
                 self._first_beats += 1
                 raise TimeoutError
         now = asyncio.get_running_loop().time()
-        self._next_beat, self._is_heard = now + self.patience / BEATS, False
+        self._next_beat, self._is_heard = now + self.session_timeout / BEATS, False
         for beat in list(self.beats):
             beat()
         stay = "PEXPIRE", self.inbox.key, self.milliseconds
@@ -417,7 +419,7 @@ class Session:
             inboxes = self._inboxes
             (entry,) = await self.call(("send", self.process, "begin", ""))
             if not entry:
-                await asyncio.sleep(self.patience / 40)  # the next beat begins a new inbox
+                await asyncio.sleep(self.session_timeout / 40)  # the next beat begins a new inbox
                 continue
             await self.inbox.heard(entry)
             if inboxes == self._inboxes:
@@ -436,7 +438,7 @@ class Session:
             "this process was disconnected from Redis at %s for more than %g s; the messages to "
             "it are lost"
         )
-        _log.error(text, self.address, self.patience)
+        _log.error(text, self.address, self.session_timeout)
         self._new_inbox()
 
     async def _listen(self, client: Client) -> NoReturn:

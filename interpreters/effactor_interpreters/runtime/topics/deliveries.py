@@ -1,4 +1,4 @@
-"""`Deliveries`: tries, pauses and dead letters, for every consumer of a group.
+"""`Deliveries`: attempts, pauses and dead letters, for every consumer of a group.
 
 Actors, mailboxes, loops over messages and stream agents reach their `Member` through this class.
 `GroupConsumer` is the one of actors.
@@ -93,14 +93,16 @@ class Deliveries:
         system, name, place = self.system, batch.id_of(0), (self.rules.describe(), batch.partition)
         now: float = system.loop.time()
         until = now
-        if 0 < batch.tries < self.rules.tries and place in system.topics.last_tries:
-            last, tries, began = system.topics.last_tries[place]
+        if 0 < batch.attempts < self.rules.max_attempts and place in system.topics.last_attempts:
+            last, attempts, began = system.topics.last_attempts[place]
             schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # no error here
             chance = system.world.random.random() if schedule.needs_chance else 0.0
-            delays = schedule.delays(batch.tries, chance=chance)[tries if last == name else 0 :]
+            delays = schedule.delays(batch.attempts, chance=chance)[
+                attempts if last == name else 0 :
+            ]
             is_pausing = began > now + 0.001  # a timer may fire early by the clock's resolution
             until = began if is_pausing else max(now, began + sum(delays))
-        system.topics.last_tries[place] = name, batch.tries, until
+        system.topics.last_attempts[place] = name, batch.attempts, until
         return until - now
 
     async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:
@@ -128,24 +130,24 @@ class Deliveries:
                 why = "its entry at the server is malformed" if message is MALFORMED else error
                 # Named after the group, and not the message: the log counts those of a target.
                 reason, target = f"{batch.id_of(number)}: {why}", self.rules.describe()
-                self.give_up(batch, number, message, target, reason, UNDECODABLE)
+                self.dead_letter(batch, number, message, target, reason, UNDECODABLE)
             if self.rules.undecodable == "stop":
                 self.end()
             return ()
 
-    def is_given_up(self, batch: Batch, message: Any) -> bool:
+    def is_dead_lettered(self, batch: Batch, message: Any) -> bool:
         """Give up the first message of a batch if too many members have left it.
 
         Their handlers have taken too long, or ended with their actors, loops or processes.
         """
-        if batch.tries < self.rules.tries:
+        if batch.attempts < self.rules.max_attempts:
             return False
-        name, members = batch.id_of(0), f"{batch.tries} members of {self.rules.group}"
+        name, members = batch.id_of(0), f"{batch.attempts} members of {self.rules.group}"
         reason = f"{members} received {name}, and none of them handled it"
-        self.give_up(batch, 0, message, name, reason)
+        self.dead_letter(batch, 0, message, name, reason)
         return True
 
-    def give_up(
+    def dead_letter(
         self, batch: Batch, number: int, message: Any, target: str, reason: str, lost: str = FAILED
     ) -> None:
         """Log a dead letter, and let the broker store it when the message is acknowledged."""
@@ -155,7 +157,7 @@ class Deliveries:
         system = self.system
         system.dead_letter(system.topics.readable(self._topic, message), target, reason, lost)
         if self.stores:
-            output = self._member.give_up(batch, number, one_line(reason, 2000))
+            output = self._member.dead_letter(batch, number, one_line(reason, 2000))
             self._letters.setdefault((id(batch), number), (batch, output))
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
@@ -172,7 +174,7 @@ class Deliveries:
 
     def again(self, batch: Batch, number: int) -> bool:
         """Let the broker count the next try of a message, after a pause; as `acknowledge`."""
-        return self.acknowledge(batch, number, [self._member.count_try(batch, number)])
+        return self.acknowledge(batch, number, [self._member.count_attempt(batch, number)])
 
     def end(self) -> None:
         """End all pauses, also those to come."""
@@ -183,14 +185,14 @@ class Deliveries:
         self.end()
         self._member.leave(is_tried=is_tried)
 
-    def tries(self, before: int) -> Tries:
-        """Begin to count the tries of a message that so many members have had *before*."""
-        return Tries(self, before)
+    def attempts(self, before: int) -> MessageAttempts:
+        """Begin to count the attempts of a message that so many members have had *before*."""
+        return MessageAttempts(self, before)
 
 
 @final
-class Tries:
-    """The tries of one message."""
+class MessageAttempts:
+    """The attempts of one message."""
 
     def __init__(self, member: Deliveries, before: int) -> None:
         self.member: Final = member
@@ -206,8 +208,10 @@ class Tries:
         cause = error.cause if isinstance(error, HandlerFailed) else error
         text, self._last = "%s: %s failed, attempt %d of %d: %s", quoted(cause)
         trace = None if isinstance(error, AskFailed) else error
-        system.log.warning(text, who, what, self.count, rules.tries, self._last, exc_info=trace)
-        if self.count >= rules.tries:
+        system.log.warning(
+            text, who, what, self.count, rules.max_attempts, self._last, exc_info=trace
+        )
+        if self.count >= rules.max_attempts:
             return None
         chance = system.world.random.random() if rules.pause.needs_chance else 0.0
         decision = rules.pause.decide(self._state, cause, system.loop.time() - self._began, chance)
@@ -320,9 +324,9 @@ class GroupConsumer:
         found = member.decoded(batch, number)
         if not found:
             return not member.ended.done() or self._ends()
-        if not number and member.is_given_up(batch, found[0]):
+        if not number and member.is_dead_lettered(batch, found[0]):
             return True
-        tries = None
+        attempts = None
         while True:
             try:
                 await self._deliver(found[0], batch, number)
@@ -332,11 +336,13 @@ class GroupConsumer:
                 is_its = getattr(error, "message", None) is found[0]
                 seconds: float | None = _FULL_PAUSE
                 if is_try := not (is_its and isinstance(error, MailboxFull | MessageDropped)):
-                    tries = tries or member.tries(0 if number else batch.tries)
+                    attempts = attempts or member.attempts(0 if number else batch.attempts)
                     name = batch.id_of(number)
-                    seconds = tries.failed(cell.full_path, f"handling {name}", error)
+                    seconds = attempts.failed(cell.full_path, f"handling {name}", error)
                     if seconds is None or isinstance(error, Unhandled | Undecodable):
-                        member.give_up(batch, number, found[0], cell.full_path, tries.reason(name))
+                        member.dead_letter(
+                            batch, number, found[0], cell.full_path, attempts.reason(name)
+                        )
                         return True
                 if is_its and isinstance(error, AskTimeout):
                     # Its lease has ended, and other members may take the message meanwhile.

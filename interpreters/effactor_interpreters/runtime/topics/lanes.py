@@ -70,8 +70,9 @@ class Lanes:
         leases = self.leases.values()
         if sum(len(it.open) for it in leases) - sum(len(it.held) for it in self.lanes) >= _MOST:
             return False
-        # What another member has left comes alone, so that it uses up no tries of its neighbours.
-        is_alone = not lane.held and any(it.open[0].batch.tries for it in leases)
+        # What another member has left comes alone, so that it uses up no attempts of its
+        # neighbours.
+        is_alone = not lane.held and any(it.open[0].batch.attempts for it in leases)
         batch = self.member.take(ahead=not is_alone)
         if batch is not None:
             lease = self.leases.setdefault((batch.partition, batch.lease), _Lease())
@@ -123,8 +124,10 @@ class Lane:
                     lease.keys[key] = self, message
                     leases[place] = leases.pop(place)  # the others come first next time
                     self._shared.wake()
-                    tries, ids = 0 if number else batch.tries, [batch.offset_of(number)]
-                    return batch._replace(messages=[batch.messages[number]], tries=tries, ids=ids)
+                    attempts, ids = 0 if number else batch.attempts, [batch.offset_of(number)]
+                    return batch._replace(
+                        messages=[batch.messages[number]], attempts=attempts, ids=ids
+                    )
         return self.take(ahead=ahead) if self._shared.read(self) else None
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
@@ -147,15 +150,15 @@ class Lane:
             shared.wake()
         return name in self.held
 
-    def give_up(self, batch: Batch, number: int, reason: str) -> Output:
+    def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores the message as a dead letter."""
         message = self.held[_name(batch)]
-        return self._shared.member.give_up(message.batch, message.number + number, reason)
+        return self._shared.member.dead_letter(message.batch, message.number + number, reason)
 
-    def count_try(self, batch: Batch, number: int) -> Output:
+    def count_attempt(self, batch: Batch, number: int) -> Output:
         """Return the output that counts another try of the message."""
         message = self.held[_name(batch)]
-        return self._shared.member.count_try(message.batch, message.number + number)
+        return self._shared.member.count_attempt(message.batch, message.number + number)
 
     def leave(self, *, is_tried: bool = True) -> None:
         """Leave the messages to the other lanes. The last one leaves the group."""

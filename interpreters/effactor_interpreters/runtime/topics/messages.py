@@ -186,7 +186,7 @@ class Membership(_Source):
             is_first = not self._next
             self._next += 1
             self._taken += 1
-            if found and not (is_first and self._member.is_given_up(batch, found[0])):
+            if found and not (is_first and self._member.is_dead_lettered(batch, found[0])):
                 yield found[0]
             elif self._acknowledged == self._taken - 1:
                 # No handler gets this message, so acknowledge it now, not after the next one.
