@@ -45,13 +45,13 @@ if TYPE_CHECKING:
 Outcome = Literal["ok", "fail", "info"]
 
 
-Classes = tuple[type[Any], ...]
+Classes = tuple[type[object], ...]
 
 
 @program
 def _recorded(
     history: History,
-    operation: Any,
+    operation: object,
     source: Program[Any, Any, Any],
     client: str | None,
     outcome_of: Callable[[object], Outcome],
@@ -59,7 +59,7 @@ def _recorded(
     if client is None:
         client = (yield from free_self()).path
     begin = yield from free_now()
-    # A defect or an interrupt leaves the operation pending, which is what is known then.
+    # A defect or an interrupt leaves the operation pending, which means that its effect is unknown.
     number = history.invoke(operation, client=client, at=begin.timestamp())
     result = yield from source.attempt()
     end = (yield from free_now()).timestamp()
@@ -71,7 +71,7 @@ def _recorded(
     return (yield from from_result(result))
 
 
-# Values, so that programs of equal operations are equal.
+# This is a dataclass and not a closure, so that programs that record equal operations are equal.
 @dataclass(frozen=True, slots=True)
 class _OutcomeOf:
     """What an error says about an operation.
@@ -82,7 +82,7 @@ class _OutcomeOf:
 
     no_effect: Classes
     ref: ActorRef[Any] | None = None  # if the operation is an ask
-    message: Any = None
+    message: object = None
 
     def __call__(self, error: object) -> Outcome:
         if is_one_of(error, self.no_effect):
@@ -92,8 +92,10 @@ class _OutcomeOf:
         match error:
             case Unhandled() | MailboxFull() | MessageDropped() | ActorStopped(delivered=False):
                 # The error may be that of an ask which the handler made, half-way through.
-                is_same = error.message is self.message or error.message == self.message
-                return "fail" if error.target.endswith(self.ref.path) and is_same else "info"
+                is_same_message = error.message is self.message or error.message == self.message
+                if is_same_message and error.target.endswith(self.ref.path):
+                    return "fail"
+                return "info"
             case AskFailed():
                 return "info"
             case _:
@@ -143,7 +145,7 @@ class RecordedOperation:
 class History:
     """A recorder of operations. Create a new one for each run."""
 
-    __slots__ = ("_clock", "_operations", "_records")
+    __slots__ = ("_clock", "_operations", "_record_count")
 
     def __init__(self, clock: Callable[[], float] | None = None) -> None:
         """Begin empty.
@@ -155,7 +157,7 @@ class History:
         check_callable("History", "clock", clock, "a function that returns seconds", optional=True)
         self._clock: Callable[[], float] | None = clock
         self._operations: list[RecordedOperation] = []
-        self._records: int = 0
+        self._record_count: int = 0
 
     @property
     def operations(self) -> tuple[RecordedOperation, ...]:
@@ -170,7 +172,7 @@ class History:
 
     # ------------------------------------------------------------ by hand
 
-    def invoke(self, operation: Any, *, client: str = "", at: float | None = None) -> int:
+    def invoke(self, operation: object, *, client: str = "", at: float | None = None) -> int:
         """Record the start of an operation.
 
         Args:
@@ -184,12 +186,12 @@ class History:
         number = len(self._operations)
         began_at = self._now(at)
         self._operations.append(
-            RecordedOperation(number, client, operation, self._records, began_at=began_at)
+            RecordedOperation(number, client, operation, self._record_count, began_at=began_at)
         )
-        self._records += 1
+        self._record_count += 1
         return number
 
-    def ok(self, number: int, result: Any = None, *, at: float | None = None) -> None:
+    def ok(self, number: int, result: object = None, *, at: float | None = None) -> None:
         """Record that an operation succeeded with a reply.
 
         Args:
@@ -228,7 +230,9 @@ class History:
         """
         self.end("info", number, error, at=at)
 
-    def end(self, outcome: Outcome, number: int, result: Any, *, at: float | None = None) -> None:
+    def end(
+        self, outcome: Outcome, number: int, result: object, *, at: float | None = None
+    ) -> None:
         """Record the end of an operation; `ok`, `fail` and `info` do.
 
         Args:
@@ -250,12 +254,18 @@ class History:
                 f"history.{outcome}: operation {number} has ended already: {operation}"
             )
         self._operations[number] = replace(
-            operation, end=self._records, outcome=outcome, result=result, ended_at=self._now(at)
+            operation,
+            end=self._record_count,
+            outcome=outcome,
+            result=result,
+            ended_at=self._now(at),
         )
-        self._records += 1
+        self._record_count += 1
 
     def _now(self, at: float | None) -> float | None:
-        return self._clock() if at is None and self._clock is not None else at
+        if at is None and self._clock is not None:
+            return self._clock()
+        return at
 
     # ------------------------------------------------------------ as programs
 
@@ -266,10 +276,10 @@ class History:
         ref: ActorRef[M],
         message: Query[M, R, E],
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str | None = None,
         timeout: float | None = None,
-        no_effect: tuple[type[Any], ...] = (),
+        no_effect: Classes = (),
     ) -> Program[R, AskFailed | E]: ...
     @overload
     def free_ask(
@@ -277,20 +287,20 @@ class History:
         ref: ActorRef[M],
         message: M,
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str | None = None,
         timeout: float | None = None,
-        no_effect: tuple[type[Any], ...] = (),
+        no_effect: Classes = (),
     ) -> Program[Any, AskFailed]: ...
     def free_ask(
         self,
         ref: ActorRef[Any],
-        message: Any,
+        message: object,
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str | None = None,
         timeout: float | None = None,
-        no_effect: tuple[type[Any], ...] = (),
+        no_effect: Classes = (),
     ) -> Program[Any, Any]:
         """Ask an actor, and record the ask as an operation.
 
@@ -314,11 +324,11 @@ class History:
 
     def free_record(
         self,
-        operation: Any,
+        operation: object,
         program: Program[A, E, F],
         *,
         client: str | None = None,
-        no_effect: tuple[type[Any], ...] = (),
+        no_effect: Classes = (),
     ) -> Program[A, E, F]:
         """Run a program, and record it as one operation.
 
@@ -344,7 +354,7 @@ class History:
         ref: ActorRef[M],
         message: Query[M, R, Any],
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str = "",
         timeout: float | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
@@ -355,7 +365,7 @@ class History:
         ref: ActorRef[M],
         message: M,
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str = "",
         timeout: float | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
@@ -363,9 +373,9 @@ class History:
     async def ask(
         self,
         ref: ActorRef[Any],
-        message: Any,
+        message: object,
         *,
-        operation: Any = None,
+        operation: object = None,
         client: str = "",
         timeout: float | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
@@ -384,18 +394,18 @@ class History:
             The reply. It raises the errors of `ref.ask`.
         """
         number = self.invoke(message if operation is None else operation, client=client)
-        reply: Any
         try:
-            reply = await ref.ask(message, timeout=timeout)
+            reply: object = await ref.ask(message, timeout=timeout)
         except BaseException as error:
-            self.end(_OutcomeOf(no_effect, ref, message)(error), number, error)
+            outcome_of = _OutcomeOf(no_effect, ref, message)
+            self.end(outcome_of(error), number, error)
             raise
         self.ok(number, reply)
         return reply
 
     async def record(
         self,
-        operation: Any,
+        operation: object,
         awaitable: Awaitable[A],
         *,
         client: str = "",
@@ -416,12 +426,13 @@ class History:
         try:
             answer = await awaitable
         except BaseException as error:
-            self.end(_OutcomeOf(no_effect)(error), number, error)
+            outcome_of = _OutcomeOf(no_effect)
+            self.end(outcome_of(error), number, error)
             raise
         self.ok(number, answer)
         return answer
 
     @override
     def __repr__(self) -> str:
-        pending = sum(operation.end is None for operation in self._operations)
+        pending = sum(1 for operation in self._operations if operation.end is None)
         return f"<history of {len(self)} operations, {pending} pending>"

@@ -7,7 +7,7 @@ end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
@@ -15,7 +15,7 @@ from effactor._arguments import check_callable, check_type, count
 from effactor._quoting import one_line, quoted
 from effactor.consistency._history import History, RecordedOperation
 from effactor.consistency._model import Model, check_hashable
-from effactor.consistency._search import DeadEnd, Found, Search, Verdict
+from effactor.consistency._search import DeadEnd, OrderSearch, OrderSearchResult, Verdict
 from effactor.errors import Undecided
 
 if TYPE_CHECKING:
@@ -24,15 +24,18 @@ if TYPE_CHECKING:
     from effactor.consistency._model import Partition
 
 
-def _operations_of(where: str, given: Any) -> list[RecordedOperation]:
+def _operations_of(where: str, history: Iterable[RecordedOperation]) -> list[RecordedOperation]:
     """List the operations that may have taken effect, in order of beginning."""
+    expected = "a History or operations"
     try:
-        operations: list[Any] = list(given)
+        operations = list(history)
     except TypeError:
-        operations = [given]
+        # A single operation counts as a history.
+        check_type(where, "history", history, RecordedOperation, expected)
+        operations = [cast("RecordedOperation", history)]
     numbers: set[int] = set()
     for operation in operations:
-        check_type(where, "history", operation, RecordedOperation, "a History or operations")
+        check_type(where, "history", operation, RecordedOperation, expected)
         if operation.outcome == "ok" and (operation.end is None or operation.end < operation.begin):
             raise ValueError(
                 f"{where}: operation {operation.number} ends before it begins: {quoted(operation)}"
@@ -40,19 +43,23 @@ def _operations_of(where: str, given: Any) -> list[RecordedOperation]:
         if operation.number in numbers:
             raise ValueError(f"{where}: two operations have the number {operation.number}")
         numbers.add(operation.number)
-    return sorted((o for o in operations if o.outcome != "fail"), key=lambda o: o.begin)
+    return _by_beginning(operation for operation in operations if operation.outcome != "fail")
+
+
+def _by_beginning(operations: Iterable[RecordedOperation]) -> list[RecordedOperation]:
+    return sorted(operations, key=lambda operation: operation.begin)
 
 
 _DIAGRAM_WIDTH: Final = 48
-_LABEL: Final = 34
-_NAME: Final = 16
+_MAX_LABEL_WIDTH: Final = 34
+_MAX_CLIENT_WIDTH: Final = 16
 
 
 def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | None = None) -> str:
     """Draw operations as lines from their beginning to their end.
 
     Time is the order of the records: columns are not to scale. An operation of unknown
-    outcome goes on to the right-hand side, because it may take effect at any time.
+    outcome continues to the right-hand side, because it may take effect at any time.
 
     Args:
         operations: What to draw, at most a screenful.
@@ -62,37 +69,40 @@ def diagram(operations: Sequence[RecordedOperation], notes: Mapping[int, str] | 
         The lines.
     """
     notes = notes or {}
-    rows = sorted(operations, key=lambda operation: operation.begin)
-    times = sorted(
-        {row.begin for row in rows}
-        | {row.end for row in rows if row.end is not None and row.outcome == "ok"}
-    )
-    last = len(times)
-    step = max(1, min(4, _DIAGRAM_WIDTH // max(1, last)))
-    column = {time: place * step for place, time in enumerate(times)}
-    name = max((len(one_line(row.client, _NAME)) for row in rows), default=0)
-    label = max((len(one_line(str(row), _LABEL)) for row in rows), default=0)
+    rows = _by_beginning(operations)
+    beginnings = {row.begin for row in rows}
+    ends = {row.end for row in rows if row.end is not None and row.outcome == "ok"}
+    times = sorted(beginnings | ends)
+    step = max(1, min(4, _DIAGRAM_WIDTH // max(1, len(times))))
+    bars_width = len(times) * step
+    column_of = {time: index * step for index, time in enumerate(times)}
+    clients = [one_line(row.client, _MAX_CLIENT_WIDTH) for row in rows]
+    labels = [one_line(str(row), _MAX_LABEL_WIDTH) for row in rows]
+    client_width = max(map(len, clients), default=0)
+    label_width = max(map(len, labels), default=0)
     lines: list[str] = []
-    for row in rows:
-        begin = column[row.begin]
+    for row, client, label in zip(rows, clients, labels, strict=True):
+        begin = column_of[row.begin]
         if row.outcome == "ok" and row.end is not None:
-            bar = "├" + "─" * (column[row.end] - begin - 1) + "┤"
+            bar = "├" + "─" * (column_of[row.end] - begin - 1) + "┤"
         else:
-            bar = "├" + "╌" * (last * step - begin - 1)
-        drawn = f"{one_line(row.client, _NAME):<{name}}  {one_line(str(row), _LABEL):<{label}}  "
-        drawn += " " * begin + bar
+            bar = "├" + "╌" * (bars_width - begin - 1)
+        indented_bar = " " * begin + bar
+        line = f"{client:<{client_width}}  {label:<{label_width}}  {indented_bar:<{bars_width}}"
         note = notes.get(row.number)
         if note:
-            drawn = f"{drawn:<{name + label + 4 + last * step}}  {note}"
-        lines.append(drawn.strip() if not name else drawn.rstrip())
+            line += f"  {note}"
+        if not client_width:
+            line = line.lstrip()
+        lines.append(line.rstrip())
     return "\n".join(lines)
 
 
 LIMIT: Final = 1_000_000
 
-_SHOWN: Final = 12
-_STATES: Final = 4
-_WIDTH: Final = 60  # of a state or an answer, in characters
+_MAX_OPERATIONS_SHOWN: Final = 12
+_MAX_STATES_SHOWN: Final = 4
+_MAX_VALUE_WIDTH: Final = 60  # of a state or an answer, in characters
 
 
 @final
@@ -169,8 +179,8 @@ class Linearizability:
         if self.verdict == "ok" or self.stuck is None:
             return self._summary()
         if self.verdict == "unknown":
-            return f"{self._summary()}; the hardest so far: {_called(self.stuck)}"
-        lines = [self._summary(), "", f"no order explains the result of {_called(self.stuck)}"]
+            return f"{self._summary()}; the hardest so far: {_describe(self.stuck)}"
+        lines = [self._summary(), "", f"no order explains the result of {_describe(self.stuck)}"]
         lines += [f"  {answer}" for answer in self._answers]
         shown = self._near(self.stuck)
         hidden = self.operations - len(shown)
@@ -185,16 +195,17 @@ class Linearizability:
     def _near(self, stuck: RecordedOperation) -> tuple[RecordedOperation, ...]:
         """Choose what to draw: what overlaps the operation, then what came last before."""
         order = max((end.order for end in self.dead_ends), key=len, default=())
-        placed = {operation.number for operation in order}
-        others = [o for o in (*self.prefix, *order) if o.number != stuck.number]
-        unique = {operation.number: operation for operation in others}
-        overlapping = [o for o in unique.values() if _ended(o) > stuck.begin]
-        earlier = [o for o in unique.values() if _ended(o) <= stuck.begin]
-        earlier.sort(key=_ended)
-        # What overlaps and was placed explains the state; the latest explain it best.
-        overlapping.sort(key=lambda o: (o.number in placed, o.begin))
-        chosen = (earlier + overlapping)[-(_SHOWN - 1) :]
-        return tuple(sorted((*chosen, stuck), key=lambda o: o.begin))
+        ordered_numbers = {operation.number for operation in order}
+        others = {other.number: other for other in (*self.prefix, *order)}
+        others.pop(stuck.number, None)
+        earlier = [other for other in others.values() if _end_of(other) <= stuck.begin]
+        earlier.sort(key=_end_of)
+        overlapping = [other for other in others.values() if _end_of(other) > stuck.begin]
+        # The end of the list is drawn. So it has the overlapping operations that are in the order:
+        # they explain the state, and the latest ones explain it best.
+        overlapping.sort(key=lambda other: (other.number in ordered_numbers, other.begin))
+        chosen = (earlier + overlapping)[-(_MAX_OPERATIONS_SHOWN - 1) :]
+        return tuple(_by_beginning([*chosen, stuck]))
 
 
 def linearizable(
@@ -228,41 +239,42 @@ def linearizable(
         TypeError: If an argument is of a wrong type, or a state or key not hashable.
         ValueError: If *limit* is below 1, or an operation ends before it begins.
     """
-    judged = _operations_of("linearizable", history)
+    operations = _operations_of("linearizable", history)
     check_type("linearizable", "model", model, Model, "a Model, such as models.register()")
     check_callable(
         "linearizable", "partition", partition, "a function of an operation", optional=True
     )
     _ = count("linearizable", "limit", limit)
-    parts = _parts(judged, partition or model.partition)
+    parts = _parts(operations, partition or model.partition)
     explored = 0
     order: list[RecordedOperation] = []
-    undecided: tuple[Hashable, Found] | None = None
 
-    def report(verdict: Verdict, **more: Any) -> Linearizability:
-        size = len(judged)
-        return Linearizability(verdict, size, explored, limit, model.name, len(parts), **more)
+    def report(verdict: Verdict) -> Linearizability:
+        return Linearizability(verdict, len(operations), explored, limit, model.name, len(parts))
 
     for key, part in parts:
-        if explored >= limit:
-            # What is left is as unknown as the part that took everything.
-            undecided = undecided or (key, Found("unknown", (), 0))
-            break
-        found = Search(part, model).run(limit - explored)
-        explored += found.configurations
-        if found.verdict == "violated":
-            stuck, ends = found.stuck, found.dead_ends
+        if explored < limit:
+            result = OrderSearch(part, model).run(limit - explored)
+        else:
+            result = OrderSearchResult("unknown", (), 0)
+        explored += result.configurations
+        if result.verdict == "violated":
+            stuck = result.stuck
             assert stuck is not None
-            prefix = tuple(o for o in part if o.outcome == "ok" and _ended(o) < _ended(stuck))
-            violated = report("violated", part=key, stuck=stuck, dead_ends=ends)
-            return replace(violated, prefix=prefix, _answers=tuple(_answers(model, stuck, ends)))
-        if found.verdict == "unknown":
-            undecided = undecided or (key, found)
-        order += found.order
-    if undecided is None:
-        return report("ok", order=tuple(order))
-    key, found = undecided
-    return report("unknown", part=key, stuck=found.stuck, dead_ends=found.dead_ends)
+            return replace(
+                report("violated"),
+                part=key,
+                stuck=stuck,
+                prefix=tuple(other for other in part if _end_of(other) < _end_of(stuck)),
+                dead_ends=result.dead_ends,
+                _answers=tuple(_answers(model, stuck, result.dead_ends)),
+            )
+        if result.verdict == "unknown":
+            return replace(
+                report("unknown"), part=key, stuck=result.stuck, dead_ends=result.dead_ends
+            )
+        order += result.order
+    return replace(report("ok"), order=tuple(order))
 
 
 def _parts(
@@ -284,30 +296,35 @@ def _answers(
 ) -> list[str]:
     """Describe for each state the result that the operation would have."""
     lines: list[str] = []
-    for end in dead_ends[:_STATES]:
+    for end in dead_ends[:_MAX_STATES_SHOWN]:
         allowed = [answer for _, answer in model.outcomes(end.state, stuck.value)]
-        state = quoted(end.state, _WIDTH)
+        state = quoted(end.state, _MAX_VALUE_WIDTH)
         if not allowed:
-            would = "the operation is not possible"
+            consequence = "the operation is not possible"
         elif any(answer == stuck.result for answer in allowed):
-            would = "the result is possible, but then a later operation is not"
+            consequence = "the result is possible, but then a later operation is not"
         else:
-            would = f"the result must be {' or '.join(quoted(each, _WIDTH) for each in allowed)}"
+            results = " or ".join(quoted(answer, _MAX_VALUE_WIDTH) for answer in allowed)
+            consequence = f"the result must be {results}"
         when = f"after {end.order[-1]}" if end.order else "at the start"
-        lines.append(f"{when}, the state is {state}: {would}")
-    if len(dead_ends) > _STATES:
-        lines.append(f"and {len(dead_ends) - _STATES} states more")
+        lines.append(f"{when}, the state is {state}: {consequence}")
+    if len(dead_ends) > _MAX_STATES_SHOWN:
+        lines.append(f"and {len(dead_ends) - _MAX_STATES_SHOWN} states more")
     return lines
 
 
-def _ended(operation: RecordedOperation) -> float:
+def _end_of(operation: RecordedOperation) -> float:
     if operation.outcome != "ok" or operation.end is None:
         return float("inf")
     return operation.end
 
 
-def _called(operation: RecordedOperation) -> str:
-    by = f" by {operation.client}" if operation.client else ""
-    began, ended = operation.began_at, operation.ended_at
-    took = 0 if began is None or ended is None else ended - began
-    return f"{operation}{by} ({took:g} s)" if took else f"{operation}{by}"
+def _describe(operation: RecordedOperation) -> str:
+    text = str(operation)
+    if operation.client:
+        text += f" by {operation.client}"
+    if operation.began_at is not None and operation.ended_at is not None:
+        seconds = operation.ended_at - operation.began_at
+        if seconds:
+            text += f" ({seconds:g} s)"
+    return text

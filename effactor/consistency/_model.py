@@ -7,7 +7,7 @@ the next state and the result. States must be hashable and immutable.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import Any, ClassVar, Final, Generic, Self, final
+from typing import Any, ClassVar, Final, Generic, Self, cast, final
 
 from typing_extensions import TypeVar, override
 
@@ -16,6 +16,7 @@ from effactor._quoting import quoted
 
 S = TypeVar("S", bound=Hashable, default=Any)
 
+# Operations and results are `Any`, so that users can annotate their functions with their own types.
 Apply = Callable[[S, Any], tuple[S, Any] | None]
 Outcomes = Callable[[S, Any], Iterable[tuple[S, Any]]]
 Partition = Callable[[Any], Hashable]
@@ -67,7 +68,7 @@ class Model(Generic[S]):
         expected = "a function of an operation and a result"
         check_callable("Model", "read_only", read_only, expected, optional=True)
 
-        def outcomes(state: S, operation: Any) -> Iterable[tuple[S, Any]]:
+        def outcomes(state: S, operation: object) -> Iterable[tuple[S, object]]:
             outcome = apply(state, operation)
             return () if outcome is None else (outcome,)
 
@@ -103,7 +104,9 @@ class Model(Generic[S]):
         Raises:
             TypeError: If *initial* is not hashable, or another argument is not a function.
         """
-        apply: Any = outcomes  # for the checks and the name; it is replaced below
+        # The constructor only checks this function and reads its name. It is never called as
+        # `apply`, because `model.outcomes` is replaced.
+        apply = cast("Apply[S]", outcomes)
         model = cls(initial, apply, name=name, partition=partition, read_only=read_only)
         model.outcomes = outcomes
         return model

@@ -127,17 +127,19 @@ def cas_register(initial: Hashable = None) -> Model[Hashable]:
     return _register("cas_register", initial, Read, Write, CompareAndSet)
 
 
-def _register(name: str, initial: Hashable, *known: type[Any]) -> Model[Hashable]:
-    def apply(value: Hashable, operation: Any) -> tuple[Hashable, Any]:
+def _register(name: str, initial: Hashable, *supported: type[object]) -> Model[Hashable]:
+    def apply(value: Hashable, operation: object) -> tuple[Hashable, object]:
         match operation:
             case Read():
                 return value, value
             case Write(new):
                 return new, ANYTHING
-            case CompareAndSet(expected, new) if CompareAndSet in known:
-                return (new, True) if value == expected else (value, False)
+            case CompareAndSet(expected, new) if CompareAndSet in supported:
+                if value == expected:
+                    return new, True
+                return value, False
             case _:
-                _unknown(name, operation, *known)
+                _reject(name, operation, *supported)
 
     return Model(initial, apply, name=name, read_only=_is_read)
 
@@ -152,14 +154,14 @@ def counter(initial: int = 0) -> Model[int]:
         The model.
     """
 
-    def apply(count: int, operation: Any) -> tuple[int, Any]:
+    def apply(count: int, operation: object) -> tuple[int, object]:
         match operation:
             case Read():
                 return count, count
             case Add(amount):
                 return count + amount, IfTold(count + amount)
             case _:
-                _unknown("counter", operation, Add, Read)
+                _reject("counter", operation, Add, Read)
 
     return Model(initial, apply, name="counter", read_only=_is_read)
 
@@ -174,7 +176,9 @@ def set_(initial: Iterable[Hashable] = ()) -> Model[frozenset[Hashable]]:
         The model.
     """
 
-    def apply(members: frozenset[Hashable], operation: Any) -> tuple[frozenset[Hashable], Any]:
+    def apply(
+        members: frozenset[Hashable], operation: object
+    ) -> tuple[frozenset[Hashable], object]:
         match operation:
             case Insert(value):
                 return members | {value}, IfTold(value not in members)
@@ -185,7 +189,7 @@ def set_(initial: Iterable[Hashable] = ()) -> Model[frozenset[Hashable]]:
             case Members():
                 return members, members
             case _:
-                _unknown("set_", operation, Insert, Remove, Contains, Members)
+                _reject("set_", operation, Insert, Remove, Contains, Members)
 
     return Model(frozenset(initial), apply, name="set", read_only=_is_read)
 
@@ -204,17 +208,19 @@ def queue(
     """
 
     def apply(
-        values: tuple[Hashable, ...], operation: Any
-    ) -> tuple[tuple[Hashable, ...], Any] | None:
+        values: tuple[Hashable, ...], operation: object
+    ) -> tuple[tuple[Hashable, ...], object] | None:
         match operation:
             case Enqueue(value):
                 return (*values, value), ANYTHING
             case Dequeue():
                 if values:
                     return values[1:], values[0]
-                return None if blocking else (values, None)
+                if blocking:
+                    return None
+                return values, None
             case _:
-                _unknown("queue", operation, Enqueue, Dequeue)
+                _reject("queue", operation, Enqueue, Dequeue)
 
     return Model(tuple(initial), apply, name="queue")
 
@@ -234,41 +240,40 @@ def key_value(initial: Mapping[Any, Hashable] | None = None) -> Model[Items]:
         The model.
     """
 
-    def apply(items: Items, operation: Any) -> tuple[Items, Any]:
+    def apply(items: Items, operation: object) -> tuple[Items, object]:
         match operation:
             case Get(key):
-                return items, next((v for k, v in items if k == key), None)
+                return items, next((value for other, value in items if other == key), None)
             case Put(key, value):
                 return _without(items, key) | {(key, value)}, ANYTHING
             case Delete(key):
                 rest = _without(items, key)
                 return rest, IfTold(len(rest) < len(items))
             case _:
-                _unknown("key_value", operation, Get, Put, Delete)
+                _reject("key_value", operation, Get, Put, Delete)
 
-    begin: Items = frozenset((initial or {}).items())
-    return Model(begin, apply, name="key_value", partition=_key, read_only=_is_read)
+    initial_items: Items = frozenset((initial or {}).items())
+    return Model(initial_items, apply, name="key_value", partition=_key, read_only=_is_read)
 
 
-def _is_read(operation: Any, result: Any) -> bool:
+def _is_read(operation: object, result: object) -> bool:
     if isinstance(operation, CompareAndSet):
         return result is False
     return isinstance(operation, Read | Contains | Members | Get)
 
 
 def _without(items: Items, key: Hashable) -> Items:
-    return frozenset(item for item in items if item[0] != key)
+    return frozenset((other, value) for other, value in items if other != key)
 
 
-def _key(operation: Any) -> Hashable:
+def _key(operation: object) -> Hashable:
     if not isinstance(operation, Get | Put | Delete):
-        _unknown("key_value", operation, Get, Put, Delete)
-    key: Hashable = operation.key
-    return key
+        _reject("key_value", operation, Get, Put, Delete)
+    return operation.key
 
 
-def _unknown(model: str, operation: object, *known: type[Any]) -> Never:
-    names = ", ".join(cls.__name__ for cls in known)
+def _reject(model: str, operation: object, *supported: type[object]) -> Never:
+    names = ", ".join(cls.__name__ for cls in supported)
     raise TypeError(
         f"models.{model}: cannot apply {quoted(operation)}, its operations are {names}; "
         "map your messages to these with operation=..., or write a Model for your messages"

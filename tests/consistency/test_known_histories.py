@@ -36,7 +36,9 @@ def history_of(*events: Event) -> History:
     return history
 
 
-X, Y, Z = Enqueue("x"), Enqueue("y"), Enqueue("z")
+X = Enqueue("x")
+Y = Enqueue("y")
+Z = Enqueue("z")
 
 QUEUES: dict[str, tuple[str, list[Event]]] = {
     # "Linearizability", 1990, figure 1: H1 to H4, and the history that opens section 2.
@@ -75,7 +77,10 @@ def test_the_queues_of_herlihy_and_wing(name: str) -> None:
     assert linearizable(history_of(*events), models.queue(blocking=True)).verdict == verdict
 
 
-W0, W1, W2, R = Write(0), Write(1), Write(2), Read()
+W0 = Write(0)
+W1 = Write(1)
+W2 = Write(2)
+R = Read()
 
 REGISTERS: dict[str, tuple[str, list[Event]]] = {
     "a stale read after a write": (

@@ -206,7 +206,8 @@ def test_an_operation_of_another_name_and_client(world: World) -> None:
     world.run(body)
     assert [operation.value for operation in history] == [Write(3), Read(), Read()]
     ann, run, bob = (operation.client for operation in history)
-    assert (ann, bob) == ("ann", "bob")
+    assert ann == "ann"
+    assert bob == "bob"
     assert run.startswith("/")
     assert linearizable(history, models.register(0)).ok
 
@@ -252,7 +253,8 @@ def test_an_interrupted_operation_stays_pending(world: World) -> None:
 
     world.run(body)
     (operation,) = history
-    assert (operation.outcome, operation.end) == ("info", None)
+    assert operation.outcome == "info"
+    assert operation.end is None
 
 
 def test_times_are_those_of_the_worlds_clock() -> None:
@@ -293,7 +295,8 @@ def test_recording_changes_no_schedule() -> None:
     bare = explore(lambda sim: recorded_or_not(sim, None), strategy="exhaustive")
     observed = explore(lambda sim: recorded_or_not(sim, History()), strategy="exhaustive")
     assert bare.ok
-    assert (observed.runs, observed.steps) == (bare.runs, bare.steps)
+    assert observed.runs == bare.runs
+    assert observed.steps == bare.steps
 
 
 class Cached(Actor[Look | Set]):

@@ -143,7 +143,8 @@ def test_the_limit_is_that_of_all_parts_together() -> None:
 
 def test_undecided_survives_pickle() -> None:
     error = pickle.loads(pickle.dumps(Undecided(12, 100)))
-    assert (error.operations, error.limit) == (12, 100)
+    assert error.operations == 12
+    assert error.limit == 100
 
 
 def test_a_model_may_allow_several_outcomes() -> None:
