@@ -11,7 +11,7 @@ import inspect
 from collections.abc import Callable, Iterable
 from copy import copy
 from dataclasses import dataclass
-from typing import Any, Final, Literal, TypeAlias
+from typing import Final, TypeAlias
 
 from typing_extensions import override
 
@@ -23,10 +23,12 @@ from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
 Permission: TypeAlias = "bool | int | Where | Iterable[Where]"
 """True for any actor, a maximum number of faults, or a list of actors."""
 
+# The kinds whose targets are not actors, and what their targets are, for errors.
 _BY_NAME: Final = {
     "external": "functions or their names",
     "buggify": "names of sites",
-    **dict.fromkeys(("reset", "refuse"), "addresses such as '127.0.0.1:8000'"),
+    "reset": "addresses such as '127.0.0.1:8000'",
+    "refuse": "addresses such as '127.0.0.1:8000'",
 }
 
 
@@ -101,12 +103,29 @@ class Faults:
         drift: float = 0.5,
     ) -> None:
         """Check the arguments."""
-        given = locals()
+        permissions: dict[Kind, Permission] = {
+            "crash": crash,
+            "restart": restart,
+            "pause": pause,
+            "slow": slow,
+            "drop": drop,
+            "duplicate": duplicate,
+            "delay": delay,
+            "reorder": reorder,
+            "partition": partition,
+            "clock": clock,
+            "mailbox_full": mailbox_full,
+            "external": external,
+            "buggify": buggify,
+            "reset": reset,
+            "refuse": refuse,
+        }
         self.budget: int = count("Faults", "budget", budget, 0)
+        # For each permitted kind: its maximum number, and its targets. None means no restriction.
         self.most: dict[Kind, int | None] = {}
         self.actors: dict[Kind, frozenset[str] | None] = {}
         for kind in KINDS:
-            self._permit(kind, given[kind])
+            self._permit(kind, permissions[kind])
         expected = "a function of the Situation, such as minority_of(group)"
         check_callable("Faults", "recoverable", recoverable, expected, optional=True)
         self.recoverable: Recoverable | None = recoverable
@@ -134,11 +153,12 @@ class Faults:
                 f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
             )
 
-    def _permit(self, kind: Kind, permission: Any) -> None:
+    def _permit(self, kind: Kind, permission: Permission) -> None:
         if permission is False:
             return
         where = f"Faults: {kind}"
-        self.most[kind] = self.actors[kind] = None
+        self.most[kind] = None
+        self.actors[kind] = None
         if permission is True:
             return
         wrong = f"{where} must be True, an integer >= 1 or actors, got {quoted(permission)}"
@@ -147,11 +167,14 @@ class Faults:
                 raise ValueError(wrong)
             self.most[kind] = permission
             return
+        targets: Iterable[object]
         if isinstance(permission, str | ActorRef) or (callable(permission) and kind in _BY_NAME):
-            permission = (permission,)
-        if not isinstance(permission, Iterable):
+            targets = (permission,)
+        elif isinstance(permission, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
+            targets = permission
+        else:
             raise TypeError(wrong)
-        names = frozenset(_name(kind, where, each) for each in permission)  # pyright: ignore[reportUnknownVariableType]
+        names = frozenset(_name_of(kind, where, target) for target in targets)
         if not names:
             raise ValueError(
                 f"{where} must not be an empty list; leave it out, or list the targets"
@@ -172,12 +195,14 @@ class Faults:
         return actors is None or target in actors
 
     def without_choice(self) -> Faults | None:
-        """Leave only the plan, and the end of the faults; None if there is neither."""
+        """Return a copy with only the planned faults and `heal`; None if there is neither."""
         if not self.plan and self.heal is None:
             return None
-        rest = copy(self)
-        rest.budget, rest.most, rest.actors = 0, {}, {}
-        return rest
+        only_planned = copy(self)
+        only_planned.budget = 0
+        only_planned.most = {}
+        only_planned.actors = {}
+        return only_planned
 
     def in_words(self) -> str:
         """Describe the number of possible and planned faults.
@@ -185,20 +210,20 @@ class Faults:
         Returns:
             Text such as `at most 2 recoverable faults, 1 planned fault`.
         """
-        said: list[str] = []
+        parts: list[str] = []
         if self.most:
             recoverable = "" if self.recoverable is None else "recoverable "
-            s = "" if self.budget == 1 else "s"
-            said.append(f"at most {self.budget} {recoverable}fault{s}")
+            plural = "" if self.budget == 1 else "s"
+            parts.append(f"at most {self.budget} {recoverable}fault{plural}")
         if self.plan:
-            s = "" if len(self.plan) == 1 else "s"
-            said.append(f"{len(self.plan)} planned fault{s}")
+            plural = "" if len(self.plan) == 1 else "s"
+            parts.append(f"{len(self.plan)} planned fault{plural}")
         if self.heal is not None:
-            said.append("healed in the end")
-        return ", ".join(said)
+            parts.append("healed in the end")
+        return ", ".join(parts)
 
     def hits(self, kind: str) -> tuple[str, ...]:
-        """List whom alone a kind can happen to, by path or name.
+        """List the targets to which a kind is restricted, by path or name.
 
         Args:
             kind: The kind.
@@ -207,15 +232,18 @@ class Faults:
             The targets in order; empty if all are possible.
         """
         planned = {fault.target for fault in self.plan if fault.kind == kind}
-        by_name = {str(each): actors for each, actors in self.actors.items()}
-        permitted = by_name.get(kind, frozenset())
+        targets_by_kind = {str(name): targets for name, targets in self.actors.items()}
+        permitted = targets_by_kind.get(kind, frozenset())
+        # The target of a planned partition is only the actor whose event starts it.
         if permitted is None or (kind == "partition" and planned):
             return ()
         return tuple(sorted(permitted | planned))
 
     @override
     def __eq__(self, other: object) -> bool:
-        return vars(self) == vars(other) if isinstance(other, Faults) else NotImplemented
+        if not isinstance(other, Faults):
+            return NotImplemented
+        return vars(self) == vars(other)
 
     @override
     def __hash__(self) -> int:
@@ -223,32 +251,37 @@ class Faults:
 
     @override
     def __repr__(self) -> str:
-        said = [f"budget={self.budget}"]
+        parts = [f"budget={self.budget}"]
         for kind, most in self.most.items():
             actors = self.actors[kind]
-            value = most if actors is None else tuple(sorted(actors))
-            said.append(f"{kind}={True if value is None else value!r}")
+            if actors is not None:
+                parts.append(f"{kind}={tuple(sorted(actors))!r}")
+            elif most is not None:
+                parts.append(f"{kind}={most!r}")
+            else:
+                parts.append(f"{kind}=True")
         if self.recoverable is not None:
             name = getattr(self.recoverable, "__qualname__", self.recoverable)
-            said.append(f"recoverable={name}")
-        usual = inspect.signature(Faults).parameters
-        rest = ("plan", "heal", "heal_after", "lasting", "skew", "drift")
-        values = {name: getattr(self, name) for name in rest}
-        said += [f"{name}={v!r}" for name, v in values.items() if v != usual[name].default]
-        return f"Faults({', '.join(said)})"
+            parts.append(f"recoverable={name}")
+        parameters = inspect.signature(Faults).parameters
+        for option in ("plan", "heal", "heal_after", "lasting", "skew", "drift"):
+            value = getattr(self, option)
+            if value != parameters[option].default:
+                parts.append(f"{option}={value!r}")
+        return f"Faults({', '.join(parts)})"
 
 
-def _name(kind: Kind, where: str, each: Any) -> str:
+def _name_of(kind: Kind, where: str, target: object) -> str:
     if kind not in _BY_NAME:
-        return path_of(where, each)
-    name = getattr(each, "__qualname__", each)
+        return path_of(where, target)
+    name = getattr(target, "__qualname__", target)
     if not isinstance(name, str) or not name:
         what = _BY_NAME[kind]
-        raise TypeError(f"{where} must list {what}, got {quoted(each)}")
+        raise TypeError(f"{where} must list {what}, got {quoted(target)}")
     return name
 
 
-def _plan(plan: Any) -> tuple[Fault, ...]:
+def _plan(plan: Fault | Iterable[Fault]) -> tuple[Fault, ...]:
     faults = (plan,) if isinstance(plan, Fault) else tuple(plan)
     expected = "a list of faults, as in plan=(crash('/payment', before_event=3),)"
     for fault in faults:
@@ -280,20 +313,29 @@ class Situation:
 Recoverable: TypeAlias = Callable[[Situation], bool]
 
 
-# Values and no closures, so that plans of faults compare by what they permit.
+# The predicates are dataclasses and not closures, so that `Faults` with equal rules are equal.
 @dataclass(frozen=True, slots=True, repr=False)
-class _OfGroup:
-    rule: Literal["minority_of", "at_least_one_copy"]
+class _MinorityOf:
     members: frozenset[str]
 
     def __call__(self, situation: Situation) -> bool:
-        if self.rule == "minority_of":
-            return 2 * len(self.members & situation.down) < len(self.members)
+        return 2 * len(self.members & situation.down) < len(self.members)
+
+    @override
+    def __repr__(self) -> str:
+        return f"minority_of({sorted(self.members)})"
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class _AtLeastOneCopy:
+    members: frozenset[str]
+
+    def __call__(self, situation: Situation) -> bool:
         return bool(self.members - situation.forgetful)
 
     @override
     def __repr__(self) -> str:
-        return f"{self.rule}({sorted(self.members)})"
+        return f"at_least_one_copy({sorted(self.members)})"
 
 
 def minority_of(group: Iterable[Where]) -> Recoverable:
@@ -305,7 +347,7 @@ def minority_of(group: Iterable[Where]) -> Recoverable:
     Returns:
         A predicate for `Faults(recoverable=...)`.
     """
-    return _OfGroup("minority_of", _paths("minority_of", group))
+    return _MinorityOf(_paths("minority_of", group))
 
 
 def eventually_heals(situation: Situation) -> bool:
@@ -329,14 +371,13 @@ def at_least_one_copy(group: Iterable[Where]) -> Recoverable:
     Returns:
         A predicate for `Faults(recoverable=...)`.
     """
-    return _OfGroup("at_least_one_copy", _paths("at_least_one_copy", group))
+    return _AtLeastOneCopy(_paths("at_least_one_copy", group))
 
 
-def _paths(where: str, group: Any) -> frozenset[str]:
-    if isinstance(group, str) or not isinstance(group, Iterable):
+def _paths(where: str, group: Iterable[Where]) -> frozenset[str]:
+    if isinstance(group, str) or not isinstance(group, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"{where}: group must be a list of refs or paths, got {quoted(group)}")
-    members: list[Any] = list(group)  # pyright: ignore[reportUnknownArgumentType]
-    paths = frozenset(path_of(where, member) for member in members)
+    paths = frozenset(path_of(where, member) for member in group)
     if not paths:
         raise ValueError(f"{where}: group must not be empty")
     return paths

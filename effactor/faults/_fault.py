@@ -14,7 +14,7 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
 Kind: TypeAlias = Literal[
     "crash",
@@ -36,10 +36,13 @@ Kind: TypeAlias = Literal[
 Recorded: TypeAlias = Kind | Literal["heal"]
 Where: TypeAlias = "ActorRef[Any] | str"
 Outcome: TypeAlias = Literal["error", "timeout", "maybe"]
+AnchorPlace: TypeAlias = Literal[
+    "before event", "after event", "before effect", "after effect", "call", "time"
+]
 
 KINDS: Final[tuple[Kind, ...]] = get_args(Kind)
 RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-2], "heal", *KINDS[-2:])
-"""Tokens have the index of a kind in here, so a new one comes last."""
+"""Replay tokens store a kind as its index in this tuple, so a new kind must come last."""
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
 LASTING: Final = 10.0
 """The default duration of a temporary fault, in seconds of virtual time."""
@@ -56,7 +59,7 @@ class Anchor:
     """
 
     of: str
-    place: Literal["before event", "after event", "before effect", "after effect", "call", "time"]
+    place: AnchorPlace
     at: int
 
 
@@ -81,10 +84,9 @@ class Fault:
 
 
 def path_of(where: str, actor: object) -> str:
-    """Read a path."""
+    """Return the absolute path of an actor that is given as a ref or a path."""
     if isinstance(actor, ActorRef):
-        path: str = actor.path
-        return path
+        return actor.path
     if not isinstance(actor, str):
         raise TypeError(
             f"{where}: an actor must be a ref or a path such as '/payment', got {quoted(actor)}"
@@ -94,40 +96,56 @@ def path_of(where: str, actor: object) -> str:
     return actor if actor.startswith("/") else f"/{actor}"
 
 
-def called(function: Any) -> str:
-    """Name a function of `free_call`, equal in every process."""
+def called(function: object) -> str:
+    """Return the name of a function of `free_call`, which is the same in every process."""
     return str(getattr(function, "__qualname__", None) or type(function).__qualname__)
 
 
+_PLACE_OF_ARGUMENT: Final[dict[str, AnchorPlace]] = {
+    "before_event": "before event",
+    "after_event": "after event",
+    "before_effect": "before effect",
+    "after_effect": "after effect",
+}
+
+
 def anchor_of(where: str, target: str, **when: float | None) -> Anchor:
-    """Read when a fault happens, of which one argument must tell."""
+    """Return when a fault happens. Exactly one of the arguments in *when* must be set."""
     given = [(name, value) for name, value in when.items() if value is not None]
     if len(given) != 1:
-        raise ValueError(
-            f"{where}: set exactly one of {', '.join(f'{name}=' for name in when)}, "
-            f"got {len(given) or 'none'}"
-        )
+        names = ", ".join(f"{name}=" for name in when)
+        raise ValueError(f"{where}: set exactly one of {names}, got {len(given) or 'none'}")
     [(name, value)] = given
     if name == "at":
         return Anchor("", "time", round(number(where, name, value) * 1e9))
-    place: Any = name.replace("_", " ")
-    return Anchor("" if name == "call" else target, place, count(where, name, value))
+    if name == "call":
+        return Anchor("", "call", count(where, name, value))
+    return Anchor(target, _PLACE_OF_ARGUMENT[name], count(where, name, value))
 
 
 def lasting_of(where: str, lasting: float | None) -> float | None:
     """Check how long a fault lasts; None is for ever."""
-    return None if lasting is None else float(number(where, "lasting", lasting, above=True))
+    if lasting is None:
+        return None
+    return float(number(where, "lasting", lasting, above=True))
 
 
-_MOST: Final = 1e9
-"""Seconds, some 30 years; and how often as slow. No date is too late for Python then."""
+_CLOCK_LIMIT: Final = 1e9
+"""The largest skew, in seconds (some 30 years), and the largest drift.
+
+The limit keeps the time of a wrong clock in the range of `datetime`.
+"""
 
 
 def check_clock(where: str, skew: object, drift: object) -> None:
     """Check the skew and the drift of a clock."""
     for name, value in (("skew", skew), ("drift", drift)):
-        if isinstance(value, bool) or not isinstance(value, int | float) or not abs(value) <= _MOST:
-            bounds = f"from {-_MOST:g} to {_MOST:g}"
+        if (
+            isinstance(value, bool)
+            or not isinstance(value, int | float)
+            or not -_CLOCK_LIMIT <= value <= _CLOCK_LIMIT
+        ):
+            bounds = f"from {-_CLOCK_LIMIT:g} to {_CLOCK_LIMIT:g}"
             raise ValueError(f"{where}: {name} must be a number {bounds}, got {quoted(value)}")
     if isinstance(drift, int | float) and drift <= -1:
         raise ValueError(
@@ -141,13 +159,17 @@ ONE_WAY: Final = ">"
 BOTH_WAYS: Final = "|"
 
 
-def sides_of(where: str, sides: tuple[Any, ...], *, one_way: bool) -> str:
-    """Write down who cannot reach whom."""
+def sides_of(where: str, sides: Iterable[Iterable[Where]], *, one_way: bool) -> str:
+    """Check the sides of a partition, and return them as text, such as `/a /b | *`."""
     groups: list[str] = []
     for side in sides:
-        if isinstance(side, ActorRef) or (isinstance(side, str) and side != "*"):
-            one, got = (quoted(side),) * 2 if isinstance(side, str) else ("ref", "one actor")
-            raise TypeError(f"{where}: each side is a list of actors, as in [{one}], got {got}")
+        if isinstance(side, ActorRef):
+            raise TypeError(f"{where}: each side is a list of actors, as in [ref], got one actor")
+        if isinstance(side, str) and side != "*":
+            raise TypeError(
+                f"{where}: each side is a list of actors, as in [{quoted(side)}], "
+                f"got {quoted(side)}"
+            )
         paths = ["*" if actor == "*" else path_of(where, actor) for actor in side]
         if not paths:
             raise ValueError(f"{where}: a side must not be empty")
@@ -157,10 +179,11 @@ def sides_of(where: str, sides: tuple[Any, ...], *, one_way: bool) -> str:
             f"{where}: expected two or more sides, as in (['/a'], ['/b']), got {len(groups)}"
         )
     named = [path for group in groups for path in group.split(" ")]
-    twice = next((path for path in named if named.count(path) > 1), None)
-    if twice is not None:
-        raise ValueError(f"{where}: {twice} cannot be on two sides")
-    return f" {ONE_WAY if one_way else BOTH_WAYS} ".join(groups)
+    for path in named:
+        if named.count(path) > 1:
+            raise ValueError(f"{where}: {path} cannot be on two sides")
+    separator = ONE_WAY if one_way else BOTH_WAYS
+    return f" {separator} ".join(groups)
 
 
 def crash(
@@ -185,7 +208,15 @@ def crash(
     Returns:
         The fault.
     """
-    return _planned("crash", **locals())
+    return _planned(
+        "crash",
+        actor,
+        before_event=before_event,
+        after_event=after_event,
+        before_effect=before_effect,
+        after_effect=after_effect,
+        at=at,
+    )
 
 
 def restart(
@@ -210,7 +241,15 @@ def restart(
     Returns:
         The fault.
     """
-    return _planned("restart", **locals())
+    return _planned(
+        "restart",
+        actor,
+        before_event=before_event,
+        after_event=after_event,
+        before_effect=before_effect,
+        after_effect=after_effect,
+        at=at,
+    )
 
 
 def pause(
@@ -233,7 +272,9 @@ def pause(
     Returns:
         The fault.
     """
-    return _planned("pause", **locals())
+    return _planned(
+        "pause", actor, lasting=lasting, before_event=before_event, after_event=after_event, at=at
+    )
 
 
 def slow(
@@ -256,7 +297,9 @@ def slow(
     Returns:
         The fault.
     """
-    return _planned("slow", **locals())
+    return _planned(
+        "slow", actor, lasting=lasting, before_event=before_event, after_event=after_event, at=at
+    )
 
 
 def drop(actor: Where, *, before_event: int) -> Fault:
@@ -343,19 +386,21 @@ def partition(
     """
     detail = sides_of("partition", sides, one_way=one_way)
     event = before_event or after_event
-    path, number = "", None
+    path = ""
+    event_number = None
     if event is not None:
         if not isinstance(event, tuple) or len(event) != 2:  # noqa: PLR2004  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(
                 "partition: expected actor and number, as in before_event=('/payment', 3), got "
                 f"{quoted(event)}"
             )
-        path, number = path_of("partition", event[0]), event[1]
+        actor, event_number = event
+        path = path_of("partition", actor)
     anchor = anchor_of(
         "partition",
         path,
-        before_event=number if before_event is not None else None,
-        after_event=number if after_event is not None else None,
+        before_event=event_number if before_event is not None else None,
+        after_event=event_number if after_event is not None else None,
         at=at,
     )
     return Fault("partition", path, anchor, detail, lasting_of("partition", lasting))
@@ -404,7 +449,7 @@ def mailbox_full(actor: Where, *, call: int = 1) -> Fault:
     return _planned("mailbox_full", actor, call=call)
 
 
-def external(function: Callable[..., Any] | str, outcome: Outcome, *, call: int = 1) -> Fault:
+def external(function: Callable[..., object] | str, outcome: Outcome, *, call: int = 1) -> Fault:
     """Plan the failure of the n-th `free_call` of a function that `sim.answer` stubs.
 
     Args:

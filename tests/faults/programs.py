@@ -7,6 +7,8 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from returns.pipeline import is_successful
+
 from effactor import (
     Actor,
     ActorRef,
@@ -76,7 +78,8 @@ class Account(Actor[Add | Set | Get]):
         if not message.version:
             self.value = message.value
         elif message.version > self.version:
-            self.value, self.version = message.value, message.version
+            self.value = message.value
+            self.version = message.version
 
     @handler
     def get(self, message: Get) -> int:
@@ -115,7 +118,8 @@ class Sender(Actor[Move]):
 
 def moving(teller: Any) -> Callable[[Simulation], None]:
     def scenario(sim: Simulation) -> None:
-        a, b = sim.spawn(Account, "a"), sim.spawn(Account, "b")
+        a = sim.spawn(Account, "a")
+        b = sim.spawn(Account, "b")
         till = sim.spawn(lambda: teller(a, b), "teller")
         sim.goal(lambda: sim.actor(a).value + sim.actor(b).value == 0, name="no money is lost")
         sim.run(free_tell(till, Move(5)))
@@ -167,16 +171,16 @@ def remembering(*, durable: bool) -> Callable[[Simulation], None]:
 
 def retrying(key: str) -> Callable[[Simulation], None]:
     @program
-    def patient(account: ActorRef[Any]) -> Do[None]:
+    def asks_with_timeout(account: ActorRef[Any]) -> Do[None]:
         for _ in range(20):
             reply = yield from free_ask(account, Add(1, key), timeout=3.0).attempt()
-            if reply.map(lambda _: True).value_or(False):
+            if is_successful(reply):
                 return
 
     def scenario(sim: Simulation) -> None:
         account = sim.spawn(Account, "account")
         sim.goal(lambda: sim.actor(account).value == 1, name="added once")
-        sim.run(patient(account))
+        sim.run(asks_with_timeout(account))
         sim.settle()
 
     return scenario
@@ -186,16 +190,16 @@ def delegating(key: str) -> Callable[[Simulation], None]:
     """Tells again if nothing is heard in time."""
 
     @program
-    def insists(account: ActorRef[Any]) -> Do[None]:
+    def retries(account: ActorRef[Any]) -> Do[None]:
         yield from free_tell(account, Add(1, key))
         reply = yield from free_ask(account, Get(), timeout=3.0).attempt()
-        if not reply.map(lambda _: True).value_or(False):
+        if not is_successful(reply):
             yield from free_tell(account, Add(1, key))
 
     def scenario(sim: Simulation) -> None:
         account = sim.spawn(Account, "account")
         sim.goal(lambda: sim.actor(account).value == 1, name="added once")
-        sim.run(insists(account))
+        sim.run(retries(account))
 
     return scenario
 
@@ -257,7 +261,8 @@ class Node(Actor[Get | Lead | Elect], reentrant=True):
     """Votes once; leads with the votes of enough of the four."""
 
     def __init__(self, rival: str, needed: int) -> None:
-        self.rival, self.needed = rival, needed
+        self.rival = rival
+        self.needed = needed
         self.voted = ""
         self.leads = False
 

@@ -283,7 +283,7 @@ def test_one_who_comes_back_is_not_missed_and_one_who_does_not_is() -> None:
     assert simulate(scenario).value == [0, 1]
 
 
-def test_on_started_runs_before_the_mail_of_one_who_comes_back() -> None:
+def test_on_started_runs_before_the_messages_of_one_who_comes_back() -> None:
     log: list[str] = []
 
     class Careful(Actor[str]):

@@ -197,7 +197,7 @@ class Silent(Actor[Watch]):
 
 
 class Front(Actor[Pass]):
-    """Its patience is that of whoever asks it."""
+    """Its timeout is that of whoever asks it."""
 
     def __init__(self, behind: ActorRef[Watch]) -> None:
         super().__init__()
@@ -214,7 +214,7 @@ class Front(Actor[Pass]):
 
 
 @pytest.mark.parametrize("drift", DRIFTS)
-def test_patience_that_is_passed_on_counts_by_the_clock_of_who_has_it(drift: float) -> None:
+def test_a_timeout_that_is_passed_on_counts_by_the_clock_of_who_has_it(drift: float) -> None:
     """Clocks that show different times do not make a deadline come too early or never."""
 
     def scenario(sim: Simulation) -> float:
@@ -249,7 +249,9 @@ def test_no_fault_of_a_clock_makes_an_actor_wake_too_early_by_itself() -> None:
 def test_a_clock_shows_a_time_when_it_says_and_not_before(
     changes: list[tuple[int, float]], later: int, wait: int
 ) -> None:
-    clock, now, shown = LocalClock(), 0, 0
+    clock = LocalClock()
+    now = 0
+    shown = 0
     for passed, drift in changes:
         now += passed
         assert clock.shows(now) >= shown

@@ -52,12 +52,12 @@ class Log(Actor[str]):
 
 @program
 def spell(log: ActorRef[str], text: str) -> Do[None]:
-    for letter in text:
-        yield from free_tell(log, letter)
+    for character in text:
+        yield from free_tell(log, character)
 
 
 def spelling(mailbox: Any, *words: str) -> Callable[[Simulation], str]:
-    """Let each word be told by a program of its own, letter by letter; answer what arrives."""
+    """Tell each word in a program of its own, a character at a time; return what arrives."""
 
     def scenario(sim: Simulation) -> str:
         log = sim.spawn(Log, "log", mailbox=mailbox)
@@ -87,7 +87,9 @@ def test_a_planned_fault_happens_to_a_message_in_an_inbox(
     assert run.error is None
     assert run.value == seen
     again = replay(scenario, run.token)  # which needs no plan
-    assert (again.value, again.digest, again.token) == (seen, run.digest, run.token)
+    assert again.value == seen
+    assert again.digest == run.digest
+    assert again.token == run.token
 
 
 @each
@@ -133,7 +135,7 @@ def test_an_ask_is_lost_in_an_inbox_as_elsewhere(mailbox: Any) -> None:
     assert late.trace.records[-1].time == 3.0
 
 
-def test_a_sender_that_waits_for_room_goes_on_when_a_message_is_lost() -> None:
+def test_a_sender_that_waits_for_room_continues_when_a_message_is_lost() -> None:
     scenario = spelling(MemoryMailbox(1), "abc")
     run = simulate(scenario, max_delay=0, faults=Faults(0, plan=drop("/log", before_event=1)))
     assert run.value == "bc"

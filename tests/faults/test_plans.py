@@ -137,7 +137,9 @@ def test_what_follows_an_event_happens_though_nothing_else_does() -> None:
     assert run.value == []
     for mode in ("strict", "guided"):
         again = replay(scenario, run.token, mode=mode)
-        assert (again.value, again.digest, again.misaligned) == ([], run.digest, 0)
+        assert again.value == []
+        assert again.digest == run.digest
+        assert again.misaligned == 0
 
 
 def test_a_copy_is_handled_after_the_message() -> None:
@@ -183,7 +185,8 @@ def test_messages_of_one_sender_can_overtake_each_other() -> None:
 )
 def test_power_goes_before_and_after_effects(fault: Fault, total: int) -> None:
     def scenario(sim: Simulation) -> int:
-        a, b = sim.spawn(Account, "a"), sim.spawn(Account, "b")
+        a = sim.spawn(Account, "a")
+        b = sim.spawn(Account, "b")
         till = sim.spawn(lambda: Teller(a, b), "teller")
         with pytest.raises(ActorStopped):
             sim.run(free_ask(till, moves))
@@ -209,7 +212,7 @@ def test_nothing_of_a_crashed_program_runs_any_more() -> None:
         def receive(self, message: str) -> Do[None]:
             try:
                 yield from free_sleep(1.0)
-                done.append("went on")
+                done.append("continued")
             finally:
                 done.append("finally")
 

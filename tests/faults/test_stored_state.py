@@ -102,7 +102,8 @@ def test_dpor_tries_both_orders_of_transactions() -> None:
     seen: set[tuple[tuple[int, int], ...]] = set()
 
     async def scenario(sim: Simulation) -> None:
-        plain, other = await sim.system.spawn(StoredCart, "ada"), virtual(StoredCart, "ada")
+        plain = await sim.system.spawn(StoredCart, "ada")
+        other = virtual(StoredCart, "ada")
         await plain.tell(1)
         await sim.system.tell(other, 2)
         await asyncio.sleep(1)

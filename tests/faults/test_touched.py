@@ -129,7 +129,8 @@ def test_a_notice_waits_only_where_the_hosts_are_apart() -> None:
             self.heard += 1
 
     async def scenario(sim: Simulation) -> tuple[int, int]:
-        watcher, log = sim.spawn(Watcher, "watcher"), sim.spawn(Log, "log")
+        watcher = sim.spawn(Watcher, "watcher")
+        log = sim.spawn(Log, "log")
         await watcher.ask(log)
         sim.partition([watcher], [log])
         await log.stop()

@@ -52,7 +52,8 @@ def test_a_verdict_names_its_conditions(conditions: dict[str, Any], said: str) -
 def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     faults = Faults(2, crash="/teller", pause=True, mailbox_full=True)
     verdict = explore(moving(Sender), 300, faults=faults)
-    crashes, pauses = verdict.injected["crash"], verdict.injected["pause"]
+    crashes = verdict.injected["crash"]
+    pauses = verdict.injected["pause"]
     assert crashes
     assert pauses
     assert verdict.injected["mailbox_full"] == 0
