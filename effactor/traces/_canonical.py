@@ -1,9 +1,8 @@
 """`digest` of a trace, and the text of a value that depends on the value alone.
 
-Python's own repr will not do: it shows memory addresses, the order in which a set
-or a dict happens to be, and what each version of Python thinks printable. Two
-runs are compared by their digests, on other machines, hash seeds and versions, so
-everything here is written out by rule.
+Runs are compared by their digests, also between machines, hash seeds and versions of Python. So
+this module does not use `repr`, which shows memory addresses, depends on the order of sets and
+dicts, and escapes other characters in each version of Python.
 """
 
 from __future__ import annotations
@@ -28,18 +27,19 @@ from effactor._fields import fields, hidden_names_of, names_of
 from effactor._quoting import class_of, without_addresses
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from effactor.traces._record import TraceRecord
 
-Path = tuple[int, ...]  # identities of the containers that a value is inside of
-Writer = Callable[[Any, Path], str]
+Ancestors = tuple[int, ...]  # identities of the containers that a value is inside of
+# A writer is chosen by the class of the value, so each one takes another type.
+Writer = Callable[[Any, Ancestors], str]
 
 DEPTH: Final = 40
 """Containers inside containers that are written out; deeper ones are `...`."""
 
-# Python refuses to write longer integers in decimal.
-_LONG: Final = 2_000
+# Python refuses to write very long integers in decimal, so these are written in hexadecimal.
+_MAX_DECIMAL_BITS: Final = 2_000
 
 
 def canonical(value: object) -> str:
@@ -57,7 +57,7 @@ def canonical(value: object) -> str:
             without fields and without a repr of its own the name of its type.
 
     Returns:
-        Text in the manner of a repr. Cycles and what is nested deeper than 40
+        Text that looks like a repr. Cycles and what is nested deeper than 40
         levels are written `...`.
     """
     return _write(value, ())
@@ -68,31 +68,35 @@ def digest(records: Iterable[TraceRecord], *more: str) -> str:
 
     Args:
         records: A `Trace`, or its records.
-        more: Texts to take in after them, such as the canonical outcome.
+        more: More texts to include after them, such as the canonical outcome.
 
     Returns:
         16 hexadecimal digits (64 bits of BLAKE2b), equal for equal records.
     """
-    total = blake2b(digest_size=8)
-    for r in records:
-        total.update(
-            f"{r.step} {r.kind} {r.source!a} {r.target!a} {canonical(r.subject)} "
-            f"{r.time!r} {r.within!a}\n".encode("utf-8", "surrogatepass")
+    hasher = blake2b(digest_size=8)
+    for record in records:
+        line = (
+            f"{record.step} {record.kind} {record.source!a} {record.target!a} "
+            f"{canonical(record.subject)} {record.time!r} {record.within!a}\n"
         )
+        hasher.update(line.encode("utf-8", "surrogatepass"))
     for text in more:
-        total.update(f"{text!a}\n".encode())
-    return total.hexdigest()
+        hasher.update(f"{text!a}\n".encode())
+    return hasher.hexdigest()
 
 
-def _write(value: Any, path: Path) -> str:
-    return _writer(class_of(value))(value, path)
+def _write(value: object, ancestors: Ancestors) -> str:
+    writer = _writer(class_of(value))
+    return writer(value, ancestors)
 
 
 def _integer(value: int) -> str:
-    return int.__repr__(value) if value.bit_length() <= _LONG else hex(value)
+    if value.bit_length() > _MAX_DECIMAL_BITS:
+        return hex(value)
+    return int.__repr__(value)
 
 
-# Methods of the base, not of the value: a subclass may have its own ideas.
+# These are the methods of the base classes, because a subclass may override them.
 _SCALARS: Final[dict[type[Any], Callable[[Any], str]]] = {
     bool: bool.__repr__,
     int: _integer,
@@ -127,7 +131,7 @@ def _writer(cls: Any) -> Writer:
     """Choose how the instances of a class are written."""
     name = cls.__qualname__
     if issubclass(cls, Enum):
-        return lambda value, _path: f"{name}.{value.name}"
+        return lambda value, _ancestors: f"{name}.{value.name}"
     if names_of(cls) is not None:
         return _nested(_error if issubclass(cls, BaseException) else _fields)
     for base in cls.__mro__:
@@ -135,25 +139,26 @@ def _writer(cls: Any) -> Writer:
             return _scalar(cls, base)
         if base in _SEQUENCES:
             return _nested(partial(_sequence, cls))
-    for base, container in ((AbstractSet, _set), (Mapping, _mapping)):
-        if issubclass(cls, base):
-            return _nested(partial(container, cls))
+    if issubclass(cls, AbstractSet):
+        return _nested(partial(_set, cls))
+    if issubclass(cls, Mapping):
+        return _nested(partial(_mapping, cls))
     if issubclass(cls, types.ModuleType):
-        return lambda value, _path: f"module {value.__name__}"
+        return lambda value, _ancestors: f"module {value.__name__}"
     if issubclass(cls, partial):
         return _nested(_partial)
     if issubclass(cls, BaseContainer):
-        return _nested(lambda value, path: f"{name}({_write(value._inner_value, path)})")  # noqa: SLF001
+        return _nested(lambda value, ancestors: f"{name}({_write(value._inner_value, ancestors)})")  # noqa: SLF001
     return _other
 
 
 def _nested(writer: Writer) -> Writer:
-    """Write containers with *writer*, but neither cycles nor bottomless depths."""
+    """Write containers with *writer*, and `...` for a cycle or below the maximum depth."""
 
-    def write(value: Any, path: Path) -> str:
-        if len(path) >= DEPTH or id(value) in path:
+    def write(value: object, ancestors: Ancestors) -> str:
+        if len(ancestors) >= DEPTH or id(value) in ancestors:
             return "..."
-        return writer(value, (*path, id(value)))
+        return writer(value, (*ancestors, id(value)))
 
     return write
 
@@ -161,16 +166,21 @@ def _nested(writer: Writer) -> Writer:
 def _scalar(cls: type[Any], base: type[Any]) -> Writer:
     text = _SCALARS[base]
     if cls is base and base in _LITERALS:
-        return lambda value, _path: text(value)
+        return lambda value, _ancestors: text(value)
     # Which class of paths a value has depends on the platform.
     name = "Path" if base is PurePath else cls.__qualname__
-    return lambda value, _path: f"{name}({text(value)})"
+    return lambda value, _ancestors: f"{name}({text(value)})"
 
 
-def _fields(value: Any, path: Path) -> str:
+def _fields(value: object, ancestors: Ancestors) -> str:
     hidden = hidden_names_of(class_of(value))
-    found = [(name, _write(content, path)) for name, content in fields(value) or []]
-    inside = ", ".join(f"{n}={_fingerprint(text) if n in hidden else text}" for n, text in found)
+    parts: list[str] = []
+    for name, content in fields(value) or []:
+        text = _write(content, ancestors)
+        if name in hidden:
+            text = _fingerprint(text)
+        parts.append(f"{name}={text}")
+    inside = ", ".join(parts)
     return f"{type(value).__qualname__}({inside})"
 
 
@@ -178,47 +188,52 @@ def _fingerprint(text: str) -> str:
     return f"#{blake2b(text.encode('utf-8', 'surrogatepass'), digest_size=8).hexdigest()}"
 
 
-def _error(value: Any, path: Path) -> str:
-    # Its message may quote reprs, as those do that pytest makes of assertions.
-    return without_addresses(_fields(value, path))
+def _error(value: object, ancestors: Ancestors) -> str:
+    # The message of an error may quote reprs with addresses, as pytest's assertion errors do.
+    return without_addresses(_fields(value, ancestors))
 
 
-def _wrapped(cls: type[Any], plain: tuple[type[Any], ...], text: str) -> str:
+def _wrapped(cls: type[object], plain: tuple[type[object], ...], text: str) -> str:
+    """Put the name of the class around the text, unless the class is one of *plain*."""
     return text if cls in plain else f"{cls.__qualname__}({text})"
 
 
-def _sequence(cls: type[Any], value: Any, path: Path) -> str:
-    inside = ", ".join(_write(content, path) for content in value)
+def _sequence(cls: type[object], value: Collection[object], ancestors: Ancestors) -> str:
+    inside = ", ".join(_write(content, ancestors) for content in value)
     if tuple in cls.__mro__:
-        return _wrapped(cls, (tuple,), f"({inside},)" if len(value) == 1 else f"({inside})")
+        if len(value) == 1:
+            inside += ","
+        return _wrapped(cls, (tuple,), f"({inside})")
     return _wrapped(cls, (list,), f"[{inside}]")
 
 
-def _set(cls: Any, value: Any, path: Path) -> str:
-    inside = ", ".join(sorted(_write(content, path) for content in value))
-    return _wrapped(cls, (set, frozenset), f"{{{inside}}}" if inside else "set()")
+def _set(cls: type[object], value: Iterable[object], ancestors: Ancestors) -> str:
+    inside = ", ".join(sorted(_write(content, ancestors) for content in value))
+    text = "{" + inside + "}" if inside else "set()"
+    return _wrapped(cls, (set, frozenset), text)
 
 
-def _mapping(cls: Any, value: Any, path: Path) -> str:
-    pairs = sorted((_write(key, path), _write(value[key], path)) for key in value)
+def _mapping(cls: type[object], value: Mapping[object, object], ancestors: Ancestors) -> str:
+    pairs = sorted((_write(key, ancestors), _write(value[key], ancestors)) for key in value)
     inside = ", ".join(f"{key}: {content}" for key, content in pairs)
     return _wrapped(cls, (dict,), f"{{{inside}}}")
 
 
-def _partial(value: Any, path: Path) -> str:
-    inside = [_write(value.func, path), *(_write(a, path) for a in value.args)]
-    inside += [f"{key}={_write(a, path)}" for key, a in sorted(value.keywords.items())]
+def _partial(value: partial[object], ancestors: Ancestors) -> str:
+    inside = [_write(argument, ancestors) for argument in (value.func, *value.args)]
+    for name, argument in sorted(value.keywords.items()):
+        inside.append(f"{name}={_write(argument, ancestors)}")
     return f"partial({', '.join(inside)})"
 
 
-def _other(value: Any, _path: Path) -> str:
+def _other(value: object, _ancestors: Ancestors) -> str:
     cls = class_of(value)
     class_name = str(cls.__qualname__)
     name: object = getattr(value, "__qualname__", None)
     if isinstance(name, str):  # a function, a class, or what wraps one
         return name
-    own: Any = cls.__repr__
-    if own is object.__repr__:
+    repr_method: object = cls.__repr__
+    if repr_method is object.__repr__:
         return class_name
     try:
         return without_addresses(repr(value))

@@ -15,7 +15,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from html import escape
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
 from returns.primitives.container import BaseContainer
@@ -33,22 +33,24 @@ if TYPE_CHECKING:
     from effactor.traces._trace import Trace
 
 
-def branches(lines: Sequence[tuple[int, str]]) -> list[str]:
-    """Draw a tree below a title.
+class _TreeLine(NamedTuple):
+    depth: int  # 0 is right below the title
+    text: str
 
-    Args:
-        lines: Depth and text of each line, a parent before its children; 0 is right
-            below the title.
-    """
-    # From below: only there is it known whether a branch goes on.
+
+def _with_branches(lines: Sequence[_TreeLine]) -> list[str]:
+    """Draw the lines of a tree, in which a parent comes before its children."""
+    # The tree is drawn from the bottom, because only the later lines say if a branch continues.
     drawn: list[str] = []
-    goes_on: list[bool] = []
-    for depth, words in reversed(lines):
-        goes_on += [False] * (depth + 1 - len(goes_on))
-        left = "".join("│  " if level else "   " for level in goes_on[:depth])
-        drawn.append(f"{left}{'├─' if goes_on[depth] else '└─'} {words}")
-        goes_on[depth] = True
-        del goes_on[depth + 1 :]
+    continues: list[bool] = []  # for each depth
+    for depth, text in reversed(lines):
+        while len(continues) <= depth:
+            continues.append(False)
+        indent = "".join("│  " if is_open else "   " for is_open in continues[:depth])
+        branch = "├─" if continues[depth] else "└─"
+        drawn.append(f"{indent}{branch} {text}")
+        continues[depth] = True
+        del continues[depth + 1 :]
     drawn.reverse()
     return drawn
 
@@ -69,36 +71,39 @@ def to_text(records: Sequence[TraceRecord]) -> str:
     """
     if not records:
         return "(nothing happened)"
-    actors = {r.source for r in records if r.kind not in _OUTCOMES}
-    lone = len(actors) == 1
-    title = actors.pop() if lone else f"{len(records)} records"
-    return "\n".join([title, *branches(_lines(records, lone=lone))])
+    actors = {record.source for record in records if record.kind not in _OUTCOMES}
+    has_one_actor = len(actors) == 1
+    title = actors.pop() if has_one_actor else f"{len(records)} records"
+    lines = _tree_lines(records, with_sources=not has_one_actor)
+    return "\n".join([title, *_with_branches(lines)])
 
 
-def _lines(records: Iterable[TraceRecord], *, lone: bool) -> list[tuple[int, str]]:
-    """Return depth and text of each line."""
-    lines: list[tuple[int, str]] = []
-    inside: tuple[str, ...] = ()
+def _tree_lines(records: Iterable[TraceRecord], *, with_sources: bool) -> list[_TreeLine]:
+    lines: list[_TreeLine] = []
+    within: tuple[str, ...] = ()
     clock = 0.0
-    before: TraceRecord | None = None
-    for r in records:
-        common = 0
-        while common < min(len(inside), len(r.within)) and inside[common] == r.within[common]:
-            common += 1
-        lines += [(depth, name) for depth, name in enumerate(r.within) if depth >= common]
-        inside = r.within
-        words = sentence(r)
-        nested = _answers(before, r)
-        if not nested and not lone:
-            words = f"{r.source}: {words}"
-        if not nested and r.kind in _OUTCOMES and r.target != r.source:
-            words += f" to {r.target}"
-        words = one_line(words, _TEXT_WIDTH)
-        if r.time != clock:
-            words += f"   at {seconds(r.time)}"
-            clock = r.time
-        lines.append((len(inside) + nested, words))
-        before = r
+    previous: TraceRecord | None = None
+    for record in records:
+        # Each `named` program that the previous record was not inside of gets a line.
+        for depth, name in enumerate(record.within):
+            if record.within[: depth + 1] != within[: depth + 1]:
+                lines.append(_TreeLine(depth, name))
+        within = record.within
+        depth = len(within)
+        text = sentence(record)
+        if _answers(previous, record):
+            depth += 1
+        else:
+            if with_sources:
+                text = f"{record.source}: {text}"
+            if record.kind in _OUTCOMES and record.target != record.source:
+                text += f" to {record.target}"
+        text = one_line(text, _TEXT_WIDTH)
+        if record.time != clock:
+            text += f"   at {seconds(record.time)}"
+            clock = record.time
+        lines.append(_TreeLine(depth, text))
+        previous = record
     return lines
 
 
@@ -108,13 +113,14 @@ def _answers(before: TraceRecord | None, record: TraceRecord) -> bool:
         before is not None
         and record.kind in _OUTCOMES
         and before.kind not in _OUTCOMES
-        and (before.source, before.target) == (record.target, record.source)
+        and before.source == record.target
+        and before.target == record.source
         and before.within == record.within
     )
 
 
-_LEVELS: Final = 40
-_REPR: Final = 1_000  # characters of a repr
+_MAX_JSON_DEPTH: Final = 40
+_MAX_REPR_LENGTH: Final = 1_000  # characters of a repr
 
 # JavaScript, and with it many readers, has no larger integers.
 _SAFE_INTEGER: Final = 2**53
@@ -136,7 +142,7 @@ def to_json(trace: Trace, indent: int | None) -> str:
 
 
 def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
-    """Turn a value into what JSON can say; *path* has the identities of the containers around it.
+    """Convert a value to JSON data; *path* has the identities of the containers around it.
 
     Returns:
         Plain data as it is; a value with fields as `{"type": ..., "fields": ...}`,
@@ -156,14 +162,14 @@ def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
         return value.isoformat()
     if isinstance(value, UUID | Decimal):
         return str(value)
-    if len(path) >= _LEVELS or id(value) in path:
+    if len(path) >= _MAX_JSON_DEPTH or id(value) in path:
         return "..."
     path = (*path, id(value))
-    found = shown_fields(value)
-    if found is not None:
-        inside = {name: jsonable(content, path) for name, content in found}
+    fields = shown_fields(value)
+    if fields is not None:
+        inside = {name: jsonable(content, path) for name, content in fields}
         return {"type": cls.__qualname__, "fields": inside}
-    if issubclass(cls, BaseContainer):  # Success and Failure, for two
+    if issubclass(cls, BaseContainer):  # such as Success and Failure
         return {"type": cls.__qualname__, "fields": {"value": jsonable(value._inner_value, path)}}  # noqa: SLF001
     if cls in {list, tuple, deque}:
         return [jsonable(content, path) for content in value]
@@ -171,13 +177,13 @@ def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
         return [jsonable(content, path) for content in sorted(value, key=canonical)]
     if issubclass(cls, dict):
         return _object(value, path)
-    return shown(value, _REPR)
+    return shown(value, _MAX_REPR_LENGTH)
 
 
-def _object(value: Any, path: tuple[int, ...]) -> Any:
+def _object(value: Mapping[object, object], path: tuple[int, ...]) -> object:
     if all(isinstance(key, str) for key in value):
         return {str(key): jsonable(content, path) for key, content in value.items()}
-    # Keys that JSON has no words for: a list of pairs.
+    # The keys of a JSON object are strings, so other dicts become lists of pairs.
     return [
         [jsonable(key, path), jsonable(value[key], path)] for key in sorted(value, key=canonical)
     ]
@@ -185,7 +191,7 @@ def _object(value: Any, path: tuple[int, ...]) -> Any:
 
 _HARMLESS: Final = frozenset(" .,/()[]='_-?!*|")
 _LABEL_WIDTH: Final = 60  # of a text, in characters before they are escaped
-_SIZE: Final = 45_000  # of a diagram, in characters: Mermaid draws nothing above 50,000
+_MAX_MERMAID_SIZE: Final = 45_000  # of a diagram, in characters: Mermaid draws nothing above 50,000
 
 MARKDOWN: Final = str.maketrans({c: f"#{ord(c)};" for c in "*_-[]"})
 """Escapes what is harmless in a sequence diagram, but Markdown in a flowchart."""
@@ -219,31 +225,34 @@ def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None =
     """
     aliases: dict[str, str] = {}
     steps: list[str] = []
-    size = left_out = 0
-    last = "p1"
+    size = 0
+    left_out = 0
+    participant = "p1"
 
     def alias(path: str) -> str:
-        return aliases.setdefault(path, f"p{len(aliases) + 1}")
+        nonlocal size
+        if path not in aliases:
+            aliases[path] = f"p{len(aliases) + 1}"
+            size += len(path) + 25  # for the line that declares the participant
+        return aliases[path]
 
-    for r in records:
-        if size > _SIZE:
+    for record in records:
+        if size > _MAX_MERMAID_SIZE:
             left_out += 1
             continue
-        known = len(aliases)
-        arrow = ARROWS.get(r.kind) if r.source != r.target else None
-        if arrow is None:
-            last = alias(r.target if r.kind == "crash" else r.source)
-            line = f"    Note over {last}: {escaped(sentence(r))}"
+        if record.kind in ARROWS and record.source != record.target:
+            participant = alias(record.source)
+            target = alias(record.target)
+            line = f"    {participant}{ARROWS[record.kind]}{target}: {escaped(label(record))}"
         else:
-            last = alias(r.source)
-            line = f"    {last}{arrow}{alias(r.target)}: {escaped(label(r))}"
-        mark = None if marks is None else marks.get(r.step)
-        if mark is not None:
-            line += f"\n    Note over {last}: {escaped(mark)}"
+            participant = alias(record.target if record.kind == "crash" else record.source)
+            line = f"    Note over {participant}: {escaped(sentence(record))}"
+        if marks is not None and record.step in marks:
+            line += f"\n    Note over {participant}: {escaped(marks[record.step])}"
         steps.append(line)
-        size += len(line) + sum(len(path) + 25 for path in list(aliases)[known:])
+        size += len(line)
     if left_out:
-        steps.append(f"    Note over {last}: {left_out} more are not drawn")
+        steps.append(f"    Note over {participant}: {left_out} more are not drawn")
     heads = [f"    participant {name} as {escaped(path)}" for path, name in aliases.items()]
     return "\n".join(["sequenceDiagram", *heads, *steps])
 
@@ -270,10 +279,10 @@ def escaped(text: str) -> str:
     return "".join(c if c.isalnum() or c in _HARMLESS else f"#{ord(c)};" for c in line)
 
 
-LETTER: Final = 7.3
+_CHARACTER_WIDTH: Final = 7.3
 """Width of a character of the font below."""
 
-# A notebook puts pictures into one page, so each rule names the class of these.
+# A notebook shows all pictures in one page, so each rule is restricted to the class `effactor`.
 _STYLE: Final = """
 .effactor{color:#1f2937;background:#fff}
 .effactor text{font:12px ui-monospace,Menlo,Consolas,monospace;fill:currentColor}
@@ -290,19 +299,18 @@ _MARKER: Final = (
 )
 
 
-def _line(look: str, x: float, y: float, to_x: float, to_y: float) -> str:
-    return f'<path {look} d="M{x:.1f} {y:.1f}L{to_x:.1f} {to_y:.1f}"/>'
+def _svg_line(attributes: str, x: float, y: float, to_x: float, to_y: float) -> str:
+    return f'<path {attributes} d="M{x:.1f} {y:.1f}L{to_x:.1f} {to_y:.1f}"/>'
 
 
-def words(text: str, x: float, y: float) -> str:
-    """Write a text."""
+def _svg_text(text: str, x: float, y: float) -> str:
     return f'<text x="{x:.1f}" y="{y:.1f}">{escape(text)}</text>'
 
 
-_ROWS: Final = 200
-_ROW: Final = 26.0
-_COLUMN: Final = 230.0
-_EDGE: Final = 16.0
+_MAX_ROWS: Final = 200
+_ROW_HEIGHT: Final = 26.0
+_COLUMN_WIDTH: Final = 230.0
+_MARGIN: Final = 16.0
 
 
 def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
@@ -311,8 +319,9 @@ def for_notebooks(text: str, picture: str = "") -> dict[str, str]:
     Args:
         picture: The value as HTML; without it the text is shown.
     """
-    shown = f'<pre style="white-space:pre;overflow-x:auto;line-height:1.25">{escape(text)}</pre>'
-    return {"text/plain": text, "text/html": picture or shown}
+    style = "white-space:pre;overflow-x:auto;line-height:1.25"
+    html = picture or f'<pre style="{style}">{escape(text)}</pre>'
+    return {"text/plain": text, "text/html": html}
 
 
 def sequence(records: Sequence[TraceRecord]) -> str:
@@ -323,30 +332,40 @@ def sequence(records: Sequence[TraceRecord]) -> str:
         each record. Replies and failures are dashed arrows. Texts are cut to the room that
         they have; the mouse shows them whole. The first 200 records are drawn.
     """
-    drawn = records[:_ROWS]
+    drawn = records[:_MAX_ROWS]
     paths = dict.fromkeys(path for record in drawn for path in _ends(record))
-    place = {path: _EDGE + index * _COLUMN for index, path in enumerate(paths)}
-    bottom = _EDGE + (len(drawn) + 1) * _ROW
+    x_of = {path: _MARGIN + index * _COLUMN_WIDTH for index, path in enumerate(paths)}
+    bottom = _MARGIN + (len(drawn) + 1) * _ROW_HEIGHT
     parts: list[str] = []
-    for path, x in place.items():
-        parts += [words(_cut(path, _COLUMN), x, _EDGE), _line('class="g"', x, _EDGE + 6, x, bottom)]
+    for path, x in x_of.items():
+        parts.append(_svg_text(_cut(path, _COLUMN_WIDTH), x, _MARGIN))
+        parts.append(_svg_line('class="g"', x, _MARGIN + 6, x, bottom))
     for row, record in enumerate(drawn, 1):
-        start, end = (place[path] for path in _ends(record))
-        y = _EDGE + row * _ROW
-        text = sentence(record) if start == end else label(record)
-        room = _COLUMN if start == end else abs(end - start)
+        source, target = _ends(record)
+        start = x_of[source]
+        end = x_of[target]
+        y = _MARGIN + row * _ROW_HEIGHT
+        if start == end:
+            text = sentence(record)
+            room = _COLUMN_WIDTH
+        else:
+            text = label(record)
+            room = abs(end - start)
         parts.append(f"<g><title>{escape(printable(sentence(record)))}</title>")
-        parts.append(words(_cut(text, room), min(start, end) + 8, y - 4))
+        parts.append(_svg_text(_cut(text, room), min(start, end) + 8, y - 4))
         if start == end:
             parts.append(f'<circle class="c" cx="{start:.1f}" cy="{y - 8:.1f}" r="3"/>')
         else:
             kind = "d" if record.kind in _OUTCOMES else "l"
-            parts.append(_line(f'class="{kind}" marker-end="url(#a)"', start, y, end, y))
+            parts.append(_svg_line(f'class="{kind}" marker-end="url(#a)"', start, y, end, y))
         parts.append("</g>")
     if len(records) > len(drawn):
-        bottom += _ROW
-        parts.append(words(f"{len(records) - len(drawn)} more are not drawn", _EDGE, bottom - 8))
-    width, height = 2 * _EDGE + max(1, len(place)) * _COLUMN, bottom + _EDGE
+        bottom += _ROW_HEIGHT
+        parts.append(
+            _svg_text(f"{len(records) - len(drawn)} more are not drawn", _MARGIN, bottom - 8)
+        )
+    width = 2 * _MARGIN + max(1, len(x_of)) * _COLUMN_WIDTH
+    height = bottom + _MARGIN
     size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
     svg = f'<svg xmlns="http://www.w3.org/2000/svg" class="effactor" {size} role="img">'
     picture = "".join([svg, f"<style>{_STYLE}</style>", _MARKER, *parts, "</svg>"])
@@ -357,8 +376,10 @@ def _ends(record: TraceRecord) -> tuple[str, str]:
     """Return the participants between which a record is drawn."""
     if record.kind == "crash":
         return record.target, record.target
-    return record.source, record.target if record.kind in ARROWS else record.source
+    if record.kind in ARROWS:
+        return record.source, record.target
+    return record.source, record.source
 
 
 def _cut(text: str, room: float) -> str:
-    return one_line(text, int((room - 12) / LETTER))
+    return one_line(text, int((room - 12) / _CHARACTER_WIDTH))

@@ -84,13 +84,6 @@ class TraceRecord:
     within: tuple[str, ...] = ()
 
 
-_ENDINGS: Final[tuple[tuple[type[Any], str, str], ...]] = (
-    (Succeeded, "returns", "value"),
-    (FailedWith, "fails with", "error"),
-    (Died, "raises", "defect"),
-)
-
-
 _SENTENCES: Final[dict[Kind, str]] = {
     "ask": "ask {target} {subject}",
     "tell": "tell {target} {subject}",
@@ -108,22 +101,25 @@ def brief(value: object, width: int = 60) -> str:
     """Return the short text of a message, without the names of its fields.
 
     Args:
-        width: Most characters.
+        width: The maximum number of characters.
 
     Returns:
         `Look('tea')` for what `shown` writes as `Look(sku='tea')`; for values
         without fields the same as `shown`.
     """
-    found = None if isinstance(value, BaseException) else shown_fields(value)
-    if found is None:
+    if isinstance(value, BaseException):
         return shown(value, width)
-    inside = ", ".join(shown(content, width) for _, content in found)
+    fields = shown_fields(value)
+    if fields is None:
+        return shown(value, width)
+    inside = ", ".join(shown(content, width) for _, content in fields)
     return one_line(f"{type(value).__name__}({inside})", width)
 
 
 def sentence(record: TraceRecord) -> str:
     """Describe a record in words, without its source."""
-    target, subject = record.target, record.subject
+    target = record.target
+    subject = record.subject
     match record.kind:
         case kind if kind in _SENTENCES:
             return _SENTENCES[kind].format(target=target, subject=shown(subject))
@@ -136,7 +132,9 @@ def sentence(record: TraceRecord) -> str:
         case "io":
             return str(subject)
         case "stop":
-            return f"stop {target}" + ("" if subject in {None, "graceful"} else f" ({subject})")
+            if subject in {None, "graceful"}:
+                return f"stop {target}"
+            return f"stop {target} ({subject})"
         case "sleep":
             return f"sleep {seconds(subject)}"
         case "fault":
@@ -145,26 +143,33 @@ def sentence(record: TraceRecord) -> str:
             return _ending(subject)
         case kind:
             if issubclass(class_of(subject), Operation):
-                return shown(subject)  # which names itself
+                return shown(subject)  # the text of an operation includes its name
             return kind if subject is None else f"{kind} {shown(subject)}"
 
 
-def made_by(factory: Any) -> str:
-    """Name what makes an actor."""
+def made_by(factory: object) -> str:
+    """Return the name of the class or function that creates an actor."""
     while isinstance(factory, partial):
         factory = factory.func
     return shown(factory)
 
 
-def seconds(value: Any) -> str:
+def seconds(value: object) -> str:
     """Write a duration."""
     return f"{value:g} s" if isinstance(value, int | float) else shown(value)
 
 
 def _ending(outcome: Any) -> str:
-    if isinstance(outcome, Interrupted):
-        return "is interrupted"
-    for cls, words, field in _ENDINGS:
-        if issubclass(class_of(outcome), cls):
-            return f"{words} {shown(getattr(outcome, field))}"
-    return "ends" if outcome is None else f"ends with {shown(outcome)}"
+    match outcome:
+        case Succeeded():
+            return f"returns {shown(outcome.value)}"
+        case FailedWith():
+            return f"fails with {shown(outcome.error)}"
+        case Died():
+            return f"raises {shown(outcome.defect)}"
+        case Interrupted():
+            return "is interrupted"
+        case None:
+            return "ends"
+        case _:
+            return f"ends with {shown(outcome)}"

@@ -196,7 +196,8 @@ def test_equal_values_have_equal_texts_whatever_the_insertion_order(value: Any) 
 @pytest.mark.slow
 @given(st.lists(st.text() | st.integers()))
 def test_equal_sets_have_equal_texts_whatever_the_insertion_order(items: list[Any]) -> None:
-    there, back = set(items), dict.fromkeys(reversed(items)).keys()
+    there = set(items)
+    back = dict.fromkeys(reversed(items)).keys()
     assert canonical(there) == canonical(set(back))
 
 

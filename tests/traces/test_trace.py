@@ -79,7 +79,9 @@ def load(number: int) -> str:
     raise NotImplementedError
 
 
-ME, SHELF, TILL = "/checkout#1", "/inventory", "/till"
+ME = "/checkout#1"
+SHELF = "/inventory"
+TILL = "/till"
 
 
 def records(*events: tuple[Any, ...]) -> tuple[TraceRecord, ...]:
