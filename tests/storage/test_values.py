@@ -435,7 +435,8 @@ class Sale(NamedTuple):
 
 
 async def test_a_topic_reads_a_former_name_as_a_declared_type() -> None:
-    broker, renames = MemoryBroker(encode=True), {f"{HERE}.Receipt": Grown, f"{HERE}.Sale": Box}
+    broker = MemoryBroker(encode=True)
+    renames = {f"{HERE}.Receipt": Grown, f"{HERE}.Sale": Box}
     async with (
         ActorSystem("old", broker=broker) as old,
         ActorSystem("new", broker=broker, renames=renames) as new,

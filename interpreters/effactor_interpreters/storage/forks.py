@@ -29,7 +29,7 @@ def watch_forks(watcher: ForkAware) -> None:
 
 def never_finalize(connection: object) -> None:
     """Keep the garbage collector from closing a connection, also when the interpreter exits."""
-    import ctypes  # few processes need it
+    import ctypes  # imported here, because only a forked child needs it
 
     # A global list would not do, because the interpreter clears its modules when it exits.
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(connection))

@@ -22,7 +22,8 @@ import asyncio
 import re
 from contextlib import suppress
 from hashlib import sha256
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from importlib.resources import files
+from typing import TYPE_CHECKING, Final, Protocol
 
 from effactor._arguments import imported
 from effactor.errors import StoreFailed
@@ -30,7 +31,7 @@ from effactor_interpreters.storage.forks import never_finalize, watch_forks
 from effactor_interpreters.storage.store import PRUNED_AT_ONCE, stored_actor
 
 if TYPE_CHECKING:
-    from effactor_interpreters.storage.store import StoredActor, StoredReply
+    from effactor_interpreters.storage.store import Row, StoredActor, StoredReply
 
 STATEMENT_TIMEOUT: Final = 10.0
 """Seconds for one statement, with all its attempts."""
@@ -43,21 +44,11 @@ _URL: Final = re.compile(
     r"(?:\?(?:[\w.]+=[^@#&=]*(?:&|\Z))*)?"  # options
 )
 
-# Even with IF NOT EXISTS, CREATE needs the right to create, and fails beside another CREATE.
-_SCHEMA: Final = """
-DO $$ BEGIN
-    IF to_regclass('effactor_replies') IS NULL THEN
-        PERFORM pg_advisory_xact_lock(hashtext('effactor'));
-        CREATE TABLE IF NOT EXISTS effactor_actors (
-            name text PRIMARY KEY, version bigint, state text
-        );
-        CREATE TABLE IF NOT EXISTS effactor_replies (
-            name text, id text, at float8, message text, body text, PRIMARY KEY (name, id)
-        );
-        CREATE INDEX IF NOT EXISTS effactor_replies_at ON effactor_replies (at);
-    END IF;
-END $$
-"""
+_SCHEMA: Final = (
+    files("effactor_interpreters.storage")
+    .joinpath("postgres_schema.sql")
+    .read_text(encoding="utf-8")
+)
 _LOAD: Final = """
 SELECT version, state, at, message, body
 FROM effactor_actors AS actors
@@ -92,14 +83,14 @@ _TRANSIENT_CLASSES: Final = frozenset({_NO_SQLSTATE, "08", "40", "53", "57"})
 
 def name_of(where: str, url: str) -> str:
     """Return a URL without user, password and options, or refuse it."""
-    found = _URL.fullmatch(url)
-    if found is None:
+    match = _URL.fullmatch(url)
+    if match is None:
         raise ValueError(
             f"{where}: store must be the path of a file, or a URL such as "
             '"postgresql://user:password@host:5432/database"; write special characters in its '
             "parts as urllib.parse.quote does"
         )
-    return f"postgresql://{found[1]}"
+    return f"postgresql://{match[1]}"
 
 
 def _key(text: str) -> str:
@@ -107,7 +98,7 @@ def _key(text: str) -> str:
     data = text.encode(errors="surrogatepass")
     if text.isprintable() and len(data) <= _LONGEST_KEY:
         return text
-    # No key that is left as it is has a tab.
+    # A tab is not printable, so the replacement cannot equal a key that was left unchanged.
     return f"{text[:100]!a}\t{sha256(data).hexdigest()}"
 
 
@@ -115,7 +106,7 @@ class _AsyncpgConnection(Protocol):
     """What this module uses of asyncpg, which has no type hints."""
 
     async def execute(self, query: str, /) -> object: ...
-    async def fetchrow(self, query: str, /, *arguments: object) -> Any: ...
+    async def fetchrow(self, query: str, /, *arguments: object) -> Row | None: ...
     def terminate(self) -> None: ...
 
 
@@ -131,7 +122,7 @@ class _ConnectionPool:
         self._is_closed = False
         watch_forks(self)
 
-    async def fetch_row(self, query: str, arguments: tuple[object, ...]) -> Any:
+    async def fetch_row(self, query: str, arguments: tuple[object, ...]) -> Row | None:
         """Run a statement once, and return its first row or None."""
         async with self._permits:
             connection = self._idle.pop() if self._idle else await self._connect()
@@ -214,7 +205,7 @@ class Postgres:
         """Close the connections without waiting for the server. Later statements keep none open."""
         self._pool.close()
 
-    async def _fetch_row(self, query: str, *arguments: object) -> Any:
+    async def _fetch_row(self, query: str, *arguments: object) -> Row | None:
         """Run a statement; repeat it while a server that has answered before is away."""
         reason = f"no answer in {STATEMENT_TIMEOUT:g} seconds; check the server and the network"
         with suppress(TimeoutError):

@@ -154,7 +154,7 @@ def is_locked(error: Exception) -> bool:
 
 
 def _create(path: str, like: str | None) -> None:
-    """Create an empty file, which SQLite takes for a new database. It would let all users read."""
+    """Create an empty, private file. If SQLite created it, all users could read it."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         if like is not None and hasattr(os, "fchown"):  # Windows has no modes

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple, Protocol
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple, Protocol, TypeAlias
+
+Row: TypeAlias = Sequence[Any]
+"""A row as a database driver returns it. Only its query says what types the columns have."""
 
 PRUNED_AT_ONCE: Final = 5000
 """The most replies that one transaction deletes, so that other writers do not wait for long."""
@@ -38,7 +42,7 @@ class StoredActor(NamedTuple):
     reply: StoredReply | None
 
 
-def stored_actor(message_id: str, row: Any) -> StoredActor:
+def stored_actor(message_id: str, row: Row | None) -> StoredActor:
     """Convert a driver's row with version, state, at, message and body; None is for no row."""
     if row is None:
         return StoredActor(version=0, state=None, reply=None)

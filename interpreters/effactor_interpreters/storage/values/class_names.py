@@ -35,22 +35,23 @@ class ClassNames:
         example = 'a mapping such as {"shop.old.Order": Order}'
         check_type("ActorSystem", "renames", renames, Mapping | None, example)
         self.renames: dict[str, type[Any]] = {}
-        self._first_names: dict[type[Any], str] = {}
+        self._original_names: dict[type[Any], str] = {}
         for former, cls in (renames or {}).items():
-            if not (issubclass(class_of(cls), type) and _FORMER_NAME.fullmatch(str(former))):
+            is_class = issubclass(class_of(cls), type)
+            if not is_class or not _FORMER_NAME.fullmatch(str(former)):
                 raise TypeError(f"ActorSystem: renames must be {example}, got {quoted(renames)}")
             dotted = former.replace(":", ".")
             self.renames[dotted] = cls
-            self._first_names.setdefault(cls, dotted.rpartition(".")[2])
-        self._found: dict[str, type[Any]] = {}
+            self._original_names.setdefault(cls, dotted.rpartition(".")[2])
+        self._classes_by_name: dict[str, type[Any]] = {}
         self._names: WeakKeyDictionary[type[Any], str | None] = WeakKeyDictionary()
 
-    def short_name(self, cls: Any) -> str:
+    def short_name(self, cls: type[Any]) -> str:
         """Return the name of a class in digests: without its module, and as before any rename."""
         cls = origin_of(cls)
-        return self._first_names.get(cls) or str(cls.__name__)
+        return self._original_names.get(cls) or str(cls.__name__)
 
-    def stored_name(self, cls: Any) -> str | None:
+    def stored_name(self, cls: type[Any]) -> str | None:
         """Return a name under which the class is found again; None if it has none."""
         cls = origin_of(cls)
         if cls in self._names:
@@ -58,15 +59,21 @@ class ClassNames:
             # Look again, because a notebook may have defined the class anew.
             if name is None or self._look_up(name) is cls:
                 return name
-        name = next((each for each in _possible_names(cls) if self._look_up(each) is cls), None)
+        name = self._first_name_that_finds(cls)
         # A class at the top of a module may get its name later, while the module is imported.
         if name is not None or "<locals>" in cls.__qualname__:
             self._names[cls] = name
         return name
 
-    def find(self, name: str) -> Any:
+    def _first_name_that_finds(self, cls: type[Any]) -> str | None:
+        for name in _possible_names(cls):
+            if self._look_up(name) is cls:
+                return name
+        return None
+
+    def find(self, name: str) -> type[Any]:
         """Return the class of a name, or raise `MissingClass`."""
-        cls = self._found.get(name) or self._look_up(name)
+        cls = self._classes_by_name.get(name) or self._look_up(name)
         if cls is None:
             former = name.partition("=")[0]
             way_out = f"import its module, or add ActorSystem(renames={{{former!r}: NewClass}})"
@@ -81,7 +88,7 @@ class ClassNames:
             if cls is not None and own_name and cls.__name__ != own_name:
                 return None  # the variable, such as that of a loop, has another class now
         if cls is not None:
-            self._found[name] = cls
+            self._classes_by_name[name] = cls
         return cls
 
 

@@ -93,7 +93,7 @@ class Digester:
         if cls is list or cls is tuple:
             return f"{cls.__name__}({','.join(map(self.text, value))})"
         if cls in {dict, Counter, defaultdict}:
-            pairs = [f"tuple({self.text(key)},{self.text(each)})" for key, each in value.items()]
+            pairs = [f"tuple({self.text(key)},{self.text(item)})" for key, item in value.items()]
             return f"{cls.__name__}({','.join(sorted(pairs))})"
         if cls in {set, frozenset}:
             return f"{cls.__name__}({','.join(sorted(map(self.text, value)))})"
@@ -119,53 +119,58 @@ class Digester:
         if layout is not None and layout.base is not None:
             parts = [layout.base.plain(value), self._attributes(value, layout)]
             return f"{self._name(cls)}({self.text(parts)})"
-        found = fields(value)
-        if found is not None:
-            return self._with_fields(value, found)
+        field_values = fields(value)
+        if field_values is not None:
+            return self._with_fields(value, field_values)
         content = models.content_of(value)
         if content is not NO_DEFAULT:
             return f"{self._name(cls)}({self.text(content)})"
         plain = plain_equal(value)
-        return self._code(value) if plain is None else self.text(plain)
+        if plain is not None:
+            return self.text(plain)
+        return self._code(value)
 
     def _attributes(self, value: object, layout: Layout) -> dict[str, object]:
         declared = {name: getattr(value, name, NO_DEFAULT) for name in layout.fields}
         return declared | other_attributes(value, layout)
 
-    def _with_fields(self, value: object, found: list[tuple[str, object]]) -> str:
+    def _with_fields(self, value: object, field_values: list[tuple[str, object]]) -> str:
         cls = class_of(value)
-        written = {f"{name}={self._field(value, name, content)}" for name, content in found}
+        field_texts = {
+            f"{name}={self._field(value, name, content)}" for name, content in field_values
+        }
         class_name = self._name(cls)
         if not self._keeps_defaults:
-            for default in written & _default_texts(self._vocabulary, cls):
-                written.remove(default)
+            for default in field_texts & _default_texts(self._vocabulary, cls):
+                field_texts.remove(default)
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
-        return f"{class_name}({','.join(sorted(written))})"
+        return f"{class_name}({','.join(sorted(field_texts))})"
 
     def _field(self, owner: object, name: str, content: object) -> str:
-        count = len(self.uncovered)
+        uncovered_before = len(self.uncovered)
         text = self.text(content)
-        if len(self.uncovered) > count and hasattr(type(owner), "__pydantic_serializer__"):
+        is_incomplete = len(self.uncovered) > uncovered_before
+        if is_incomplete and hasattr(type(owner), "__pydantic_serializer__"):
             serialized = models.serialized_field(owner, name)
             if serialized is not None:
-                del self.uncovered[count:]
+                del self.uncovered[uncovered_before:]
                 return serialized
         return text
 
     def _exception(self, error: Any, layout: Layout) -> str:
-        count = len(self.uncovered)
-        found: list[tuple[str, object]] = fields(error) or []
+        uncovered_before = len(self.uncovered)
+        field_values: list[tuple[str, object]] = fields(error) or []
         if issubclass(layout.cls, BaseExceptionGroup):
-            found = [("args", (error.message, list(error.exceptions)))]
+            field_values = [("args", (error.message, list(error.exceptions)))]
         elif models.is_validation_error(layout.cls):
-            found = [("errors", error.errors(include_url=False))]
-        arguments = set(map(id, error.args))
+            field_values = [("errors", error.errors(include_url=False))]
+        argument_ids = set(map(id, error.args))
         for name, content in stored_attributes(error, layout).items():
-            if id(content) not in arguments:
-                found.append((name, content))
-        text = self._with_fields(error, found)
+            if id(content) not in argument_ids:
+                field_values.append((name, content))
+        text = self._with_fields(error, field_values)
         # What cannot be stored of an exception is omitted, so a replay could not compare it anyway.
-        del self.uncovered[count:]
+        del self.uncovered[uncovered_before:]
         return text
 
     def _code(self, value: Any) -> str:
@@ -199,7 +204,7 @@ def _default_texts(vocabulary: Vocabulary, cls: Any) -> frozenset[str]:
     if declared_fields(cls) is None:
         return frozenset()
     defaults = constant_defaults(cls).items()
-    return frozenset(f"{name}={Digester(vocabulary).text(each)}" for name, each in defaults)
+    return frozenset(f"{name}={Digester(vocabulary).text(default)}" for name, default in defaults)
 
 
 def hashed(text: str) -> str:
@@ -222,12 +227,12 @@ class StrictDigest(NamedTuple):
         return StrictDigest(first, second or first, third)
 
 
-def is_same_digest(stored: str, found: str) -> bool:
+def is_same_digest(stored: str, current: str) -> bool:
     """Return whether two strict digests are of the same value, perhaps under two releases."""
-    if stored == found:
+    if stored == current:
         return True
     old = StrictDigest.parse(stored)
-    new = StrictDigest.parse(found)
+    new = StrictDigest.parse(current)
     if old.with_defaults == new.with_defaults:  # only a default has changed, not the value
         return True
     has_other_fields = old.defaulted_names != new.defaulted_names

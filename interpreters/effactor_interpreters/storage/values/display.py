@@ -5,15 +5,17 @@ from __future__ import annotations
 import json
 from base64 import b64decode
 from decimal import Decimal
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import class_of, printable
 
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
 _HIDDEN: Final = "<hidden>"
-# After one of these, a text that is damaged may have what must not be shown.
+# Damaged JSON cannot be parsed, so it is cut at the first of these: hidden data may follow.
 _MARKS_OF_SECRETS: Final = ('"$hidden"', '"$registered"', '"!', '".', '"~', '"?~')
 _EXITS: Final = {"ok": "", "failed": "failed: ", "died": "died: "}
-_MAPPINGS: Final = frozenset({"dict", "OrderedDict", "Counter"})
 
 
 def shown(text: str) -> str:
@@ -21,8 +23,14 @@ def shown(text: str) -> str:
     try:
         return printable(text_of_data(json.loads(text)))
     except Exception:
-        starts = [text.index(mark) for mark in _MARKS_OF_SECRETS if mark in text]
-        return printable(f"{text[: min(starts)]}..." if starts else text)
+        return printable(_cut_before_secrets(text))
+
+
+def _cut_before_secrets(damaged_text: str) -> str:
+    starts = [damaged_text.index(mark) for mark in _MARKS_OF_SECRETS if mark in damaged_text]
+    if not starts:
+        return damaged_text
+    return f"{damaged_text[: min(starts)]}..."
 
 
 def text_of_data(data: Any) -> str:
@@ -43,8 +51,8 @@ def _listed(items: list[object]) -> str:
     return ", ".join(map(text_of_data, items))
 
 
-def _mapping(pairs: Any) -> str:
-    entries = (f"{text_of_data(key)}: {text_of_data(each)}" for key, each in pairs)
+def _mapping(pairs: Iterable[tuple[object, object]]) -> str:
+    entries = (f"{text_of_data(key)}: {text_of_data(value)}" for key, value in pairs)
     return f"{{{', '.join(entries)}}}"
 
 
@@ -58,17 +66,20 @@ def _string(data: Any) -> str:
 def _tagged(tag: str, content: Any) -> str:
     if tag in _EXITS:
         return _EXITS[tag] + text_of_data(content)
-    if tag in _MAPPINGS:
-        return _mapping(content) if tag == "dict" else f"{tag}({_mapping(content)})"
     match tag:
+        case "dict":
+            return _mapping(content)
+        case "OrderedDict" | "Counter":
+            return f"{tag}({_mapping(content)})"
         case "hidden":
             return _HIDDEN
         case "shared":
             return f"<{_string(content)}>"
         case "registered" | "omitted":
-            return _string(content[2])
+            return _string(content[2])  # both have the repr as their third item
         case "tuple":
-            return f"({_listed(content)}{',' if len(content) == 1 else ''})"
+            comma = "," if len(content) == 1 else ""
+            return f"({_listed(content)}{comma})"
         case "set" if content:
             return f"{{{_listed(content)}}}"
         case "str":
@@ -84,7 +95,7 @@ def _tagged(tag: str, content: Any) -> str:
 
 
 def _instance(tag: str, content: Any) -> str:
-    name = tag.rpartition(":")[2].rpartition("<locals>.")[2].rpartition("=")[2]
+    name = _class_name(tag)
     cls = class_of(content)
     if content is None:
         return name
@@ -101,13 +112,22 @@ def _instance(tag: str, content: Any) -> str:
     return f"{name}({', '.join(_arguments(content))}){notes}"
 
 
+def _class_name(tag: str) -> str:
+    """Return a stored name without its module, its enclosing function and its variable."""
+    name = tag
+    for separator in (":", "<locals>.", "="):
+        name = name.rpartition(separator)[2]
+    return name
+
+
 def _arguments(state: dict[str, Any]) -> list[str]:
-    texts = [text_of_data(each) for each in state.get("!args", ())]
+    texts = [text_of_data(argument) for argument in state.get("!args", ())]
     texts += [text_of_data(state[key]) for key in ("!value", "!message") if key in state]
     if "!exceptions" in state:
         texts.append(text_of_data(state["!exceptions"]))
     if "!validation" in state:
-        texts.append(text_of_data(state["!validation"][2]))
+        summary = state["!validation"][2]
+        texts.append(text_of_data(summary))
     for key, data in state.items():
         if key.startswith((".", "=", "!")):
             continue

@@ -43,24 +43,24 @@ def named_bases(cls: type[BaseException], classes: ClassNames) -> list[str]:
     """Return the names of the nearest bases that have one, and remember the class."""
     if not issubclass(cls, StoredText):
         _last_written[declared_name(cls)] = cls
-    found: dict[str, type[Any]] = {}
+    bases_by_name: dict[str, type[Any]] = {}
     for base in cls.__mro__[1:]:
-        is_implied = any(issubclass(nearer, base) for nearer in found.values())
+        is_implied = any(issubclass(nearer, base) for nearer in bases_by_name.values())
         if issubclass(base, BaseException) and not is_implied:
             name = classes.stored_name(base)
             if name is not None:
-                found[name] = base
-    return list(found)
+                bases_by_name[name] = base
+    return list(bases_by_name)
 
 
 def unnamed_class(name: str, bases: tuple[type[BaseException], ...]) -> type[BaseException]:
     """Return the class with this declared name and these bases, or a substitute."""
-    candidates = [bases[0]]
-    for cls in candidates:
-        candidates += type.__subclasses__(cls)
+    subclasses = type.__subclasses__(bases[0])
+    for cls in subclasses:  # the list grows, so that the loop reaches all descendants
+        subclasses += type.__subclasses__(cls)
     matching = [
         cls
-        for cls in candidates[1:]
+        for cls in subclasses
         if name.endswith(cls.__qualname__)
         and declared_name(cls) == name
         and not issubclass(cls, Unannounced)
@@ -99,7 +99,7 @@ def _subclass(first_base: type[Any], cls: Any) -> Any:
         "__stored_as__": cls,
         **dict.fromkeys(read_only_slots(cls)),
     }
-    # Past the metaclass, which may keep a list of its classes.
+    # This bypasses the metaclass, which may keep a list of its classes.
     return type.__new__(class_of(cls), cls.__name__, (first_base, cls), body)
 
 
@@ -109,10 +109,14 @@ def allocated(cls: Any, arguments: list[object]) -> BaseException:
     while not has_native_allocator(allocator):
         allocator = allocator.__base__
     # Exceptions that are written in Rust, as those of pydantic are, take their texts only here.
-    takes_texts = allocator.__module__ != "builtins" and all(type(it) is str for it in arguments)
-    needs_arguments = takes_texts or BaseExceptionGroup in cls.__mro__
-    made: BaseException = allocator.__new__(cls, *(arguments if needs_arguments else ()))
-    return made
+    has_only_texts = all(type(argument) is str for argument in arguments)
+    takes_texts = allocator.__module__ != "builtins" and has_only_texts
+    error: BaseException
+    if takes_texts or BaseExceptionGroup in cls.__mro__:
+        error = allocator.__new__(cls, *arguments)
+    else:
+        error = allocator.__new__(cls)
+    return error
 
 
 @lru_cache(maxsize=1024)
@@ -125,12 +129,12 @@ def read_only_slots(cls: Any) -> frozenset[str]:
         probe = allocated(cls, [])
     except TypeError:  # it needs its text
         return frozenset()
-    found: set[str] = set()
+    names: set[str] = set()
     for name, slot in layout.slots.items():
         try:
             slot.__set__(probe, None)
         except AttributeError:
-            found.add(name)
+            names.add(name)
         except TypeError:  # it holds a number
             continue
-    return frozenset(found)
+    return frozenset(names)

@@ -3,7 +3,7 @@
 Besides the keys of `objects`, it has these:
 
 - `"!args"`: the arguments. A group has `"!message"` and `"!exceptions"`.
-- `"=name"`: an attribute that is the argument with this index. Without it, each `HandlerFailed`
+- `"=name"`: an attribute that is the argument with this index. Without it, part `HandlerFailed`
   around an error would triple its size.
 - `"!cause"`: the cause, or the index of the argument that is the cause. `"!notes"`: the notes.
 - `"!text"`: the text, if `__str__` needs a part that was omitted.
@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import re
 import traceback
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._declared import NO_DEFAULT
 from effactor._quoting import class_of, error_text, quoted, text_of, without_addresses
@@ -46,17 +46,17 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 
-_OWN_FRAME: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurrent)(\.|$)")
+_LIBRARY_MODULE: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurrent)(\.|$)")
 _NOTED_FRAMES: Final = 5
-_LONGEST_TEXT: Final = 10_000  # characters of a text that is stored in place of a part
+_LONGEST_TEXT: Final = 10_000  # characters of a text that is stored instead of a part
 
 
 def stored_attributes(error: BaseException, layout: Layout) -> dict[str, object]:
     """Return the attributes of an exception that are no fields, as far as reading accepts them."""
-    found = other_attributes(error, layout)
+    attributes = other_attributes(error, layout)
     if isinstance(error, BaseExceptionGroup):
-        del found["message"], found["exceptions"]
-    return {name: each for name, each in found.items() if can_be_attribute(name, layout)}
+        del attributes["message"], attributes["exceptions"]
+    return {name: content for name, content in attributes.items() if can_be_attribute(name, layout)}
 
 
 @final
@@ -68,7 +68,7 @@ class ExceptionWriter:
         self._layout = layout
         self._writer = writer
         self._state: dict[str, object] = {}
-        self._argument_indices = {id(each): index for index, each in enumerate(error.args)}
+        self._argument_indices = {id(argument): index for index, argument in enumerate(error.args)}
 
     def write(self) -> dict[str, object]:
         """Return the exception as JSON data."""
@@ -86,25 +86,25 @@ class ExceptionWriter:
         data: dict[str, object] = {f"${name}": self._state}
         has_omissions = self._writer.omitted_count > omitted_before
         if models.is_validation_error(cls):
-            self._write_validation()
+            self._write_validation(self._error)
         elif has_omissions or isinstance(self._error, exception_classes.StoredText):
-            again: Any = self._writer.reader.read(data)
-            if _text(again) != _text(self._error):
+            restored = cast("BaseException", self._writer.reader.read(data))  # written just above
+            if _text(restored) != _text(self._error):
                 self._state["!text"] = self._writer.write(_text(self._error))
         return data
 
     def _write_arguments(self) -> None:
-        error: Any = self._error
-        if issubclass(class_of(error), BaseExceptionGroup):
-            self._state["!message"] = self._part(error.message, "message")
-            self._state["!exceptions"] = [self._exception(each) for each in error.exceptions]
+        if issubclass(class_of(self._error), BaseExceptionGroup):
+            group = cast("BaseExceptionGroup[BaseException]", self._error)  # checked above
+            self._state["!message"] = self._part(group.message, "message")
+            self._state["!exceptions"] = [self._exception(member) for member in group.exceptions]
             self._argument_indices.clear()
             return
         # The constructor of a dataclass also puts its fields into `args`.
         is_hidden = any(field.is_hidden for field in self._layout.fields.values())
         self._state["!args"] = [
-            self._part(each, f"args[{index}]", is_hidden=is_hidden)
-            for index, each in enumerate(error.args)
+            self._part(argument, f"args[{index}]", is_hidden=is_hidden)
+            for index, argument in enumerate(self._error.args)
         ]
 
     def _write_attributes(self, *, is_named: bool) -> None:
@@ -136,11 +136,11 @@ class ExceptionWriter:
             texts = [shared.replaced_in(note)[:_LONGEST_TEXT] for note in notes]
             self._state["!notes"] = self._writer.write(texts)
 
-    def _write_validation(self) -> None:
-        error: Any = self._error
+    def _write_validation(self, error: Any) -> None:
+        """Write a `ValidationError`. It is typed as `Any`, because pydantic is optional."""
         title, _lines, input_type, hide_input = error.__reduce__()[1]
         lines = error.errors()
-        summary = "; ".join(f"{'.'.join(map(str, line['loc']))}: {line['msg']}" for line in lines)
+        summary = "; ".join(_summary_of(line) for line in lines)
         self._state["!validation"] = [
             self._writer.write([title, input_type, hide_input]),
             [self._validation_line(line) for line in lines],
@@ -148,16 +148,24 @@ class ExceptionWriter:
         ]
 
     def _validation_line(self, line: dict[str, Any]) -> object:
-        def kept(part: object, place: str) -> object:
+        def write_or_omit(part: object, path: str) -> object:
             data = self._writer.try_to_write(part, self._writer.reader.for_user_code)
-            return self._omitted(part, place, is_hidden=False) if data is NO_DEFAULT else data
+            if data is NO_DEFAULT:
+                return self._omitted(part, path, is_hidden=False)
+            return data
 
-        data = {key: kept(each, f"errors()[{key!r}]") for key, each in line.items() if key != "ctx"}
+        data = {
+            key: write_or_omit(part, f"errors()[{key!r}]")
+            for key, part in line.items()
+            if key != "ctx"
+        }
         if "ctx" in line:
-            data["ctx"] = {key: kept(each, "errors()['ctx']") for key, each in line["ctx"].items()}
+            data["ctx"] = {
+                key: write_or_omit(part, "errors()['ctx']") for key, part in line["ctx"].items()
+            }
         return data
 
-    def _part(self, part: object, place: str, *, is_hidden: bool = False) -> object:
+    def _part(self, part: object, path: str, *, is_hidden: bool = False) -> object:
         """Write a part, or what stands for it."""
         shared = self._writer.vocabulary.shared
         if type(part) is str and id(part) not in shared.names_by_id:
@@ -166,7 +174,7 @@ class ExceptionWriter:
         if data is NO_DEFAULT:
             if issubclass(class_of(part), BaseException) and not is_hidden:
                 return self._omitted_error(part)
-            data = self._omitted(part, place, is_hidden=is_hidden)
+            data = self._omitted(part, path, is_hidden=is_hidden)
         return {"$hidden": data} if is_hidden else data
 
     def _exception(self, error: BaseException) -> object:
@@ -176,7 +184,7 @@ class ExceptionWriter:
     def _omitted_error(self, error: object) -> object:
         return self._writer.write(OmittedError(error_text(error)))
 
-    def _omitted(self, part: object, place: str, *, is_hidden: bool) -> object:
+    def _omitted(self, part: object, path: str, *, is_hidden: bool) -> object:
         arguments = self._error.args
         is_the_text = (
             len(arguments) == 1
@@ -184,7 +192,7 @@ class ExceptionWriter:
             and type(self._error).__str__ is BaseException.__str__
         )
         omission = Omission(
-            place=f"{type(self._error).__name__}.{place}",
+            path=f"{type(self._error).__name__}.{path}",
             type_name=type(part).__name__,
             description="<hidden>" if is_hidden else quoted(part),
             text=_text(self._error) if is_the_text else None,
@@ -197,12 +205,17 @@ def _text(error: BaseException) -> str:
     return without_addresses(text_of(error)[:_LONGEST_TEXT])
 
 
+def _summary_of(validation_line: dict[str, Any]) -> str:
+    location = ".".join(map(str, validation_line["loc"]))
+    return f"{location}: {validation_line['msg']}"
+
+
 def _where_raised(error: BaseException) -> list[str]:
     """Return a note with the last frames outside effactor, or none."""
     lines = [
         f'  File "{frame.f_code.co_filename}", line {number}, in {frame.f_code.co_name}'
         for frame, number in traceback.walk_tb(error.__traceback__)
-        if not _OWN_FRAME.match(frame.f_globals.get("__name__", ""))
+        if not _LIBRARY_MODULE.match(frame.f_globals.get("__name__", ""))
     ]
     if not lines:
         return []
@@ -213,7 +226,7 @@ def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueRea
     """Make an exception whose class no module has."""
     base_names, text = expect_list(reader.for_user_code.read(state["!unnamed"]), 2)
     find = reader.vocabulary.classes.find
-    bases = tuple(find(expect(each, str)) for each in expect_list(base_names))
+    bases = tuple(find(expect(base_name, str)) for base_name in expect_list(base_names))
     if not bases or not all(issubclass(base, BaseException) for base in bases):
         raise RefusedPart("expected exceptions as the bases of an exception")
     cls = exception_classes.unnamed_class(name, bases)
@@ -265,7 +278,7 @@ def _with_arguments(cls: Any, state: dict[str, object], reader: ValueReader) -> 
     if issubclass(cls, BaseExceptionGroup):
         members = reader.read_list(expect_list(state["!exceptions"]))
         message = expect(reader.read(state["!message"]), str)
-        arguments = [message, [_checked_exception(each) for each in members]]
+        arguments = [message, [_checked_exception(member) for member in members]]
     else:
         arguments = reader.read_list(expect_list(state["!args"]))
     error = exception_classes.allocated(cls, arguments)

@@ -17,7 +17,7 @@ from fractions import Fraction
 from functools import partial
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -81,19 +81,19 @@ def _constant(tag: str, get: Callable[[], object]) -> Form:
 
 
 def _pairs(mapping: Mapping[object, object]) -> list[object]:
-    return [[key, each] for key, each in mapping.items()]
+    return [[key, value] for key, value in mapping.items()]
 
 
 def _read_dict(data: object, reader: ValueReader) -> dict[object, object]:
     pairs = (expect_list(pair, 2) for pair in expect_list(data))
-    return {reader.for_keys.read(key): reader.read(each) for key, each in pairs}
+    return {reader.for_keys.read(key): reader.read(value) for key, value in pairs}
 
 
 def _from_pairs(make: Callable[[Any], object]) -> Read:
     return lambda data, reader: make(_read_dict(data, reader))
 
 
-_FACTORIES: Final[dict[str, Any]] = {
+_FACTORIES: Final[dict[str, Callable[[], object] | None]] = {
     "None": None,
     **{cls.__name__: cls for cls in (int, float, str, list, set, dict, Counter, deque, Decimal)},
 }
@@ -138,10 +138,13 @@ def _simplify_clock(value: datetime | time) -> object:
     zone = value.tzinfo
     # A fixed offset of another library, such as those that pydantic and dateutil parse.
     is_foreign = zone is not None and not isinstance(zone, timezone | ZoneInfo)
-    if zone is not None and is_foreign and (offset := zone.utcoffset(None)) is not None:
-        zone = timezone(offset)
+    if zone is not None and is_foreign:
+        offset = zone.utcoffset(None)
+        if offset is not None:
+            zone = timezone(offset)
     text = value.isoformat()
-    if not value.fold and repr(value.fromisoformat(text).tzinfo) == repr(zone):
+    parsed_zone = value.fromisoformat(text).tzinfo
+    if not value.fold and repr(parsed_zone) == repr(zone):
         return text
     return [value.replace(tzinfo=None).isoformat(), zone, value.fold]
 
@@ -151,15 +154,17 @@ def _read_clock(cls: type[datetime | time], data: object, reader: ValueReader) -
         return cls.fromisoformat(data)
     text, stored_zone, fold = expect_list(data, 3)
     # A shared zone is fine where nothing hashes the time.
-    zone: Any = reader.inside_object.read(stored_zone)
+    zone = reader.inside_object.read(stored_zone)
     if not issubclass(class_of(zone), tzinfo | NoneType):
         raise RefusedPart(f"expected a time zone, got {type(zone).__name__}")
-    return cls.fromisoformat(expect(text, str)).replace(tzinfo=zone, fold=expect(fold, int))
+    local_time = cls.fromisoformat(expect(text, str))
+    checked_zone = cast("tzinfo | None", zone)  # `isinstance` would trust a forged `__class__`
+    return local_time.replace(tzinfo=checked_zone, fold=expect(fold, int))
 
 
 def _read_timezone(data: object, reader: ValueReader) -> object:
     offset, *name = reader.for_user_code.read_list(expect_list(data))
-    return timezone(expect(offset, timedelta), *(expect(each, str) for each in name))
+    return timezone(expect(offset, timedelta), *(expect(text, str) for text in name))
 
 
 def _zone(key: str) -> ZoneInfo:
@@ -177,11 +182,13 @@ def _died(defect: Any) -> Died:
 
 def _read_omitted(data: object, reader: ValueReader) -> object:
     parts = reader.for_user_code.read_list(expect_list(data, len(Omission._fields)))
-    place, type_name, description = (expect(each, str) for each in parts[:3])
-    text, class_name = (None if each is None else expect(each, str) for each in parts[3:])
-    omission = Omission(place, type_name, description, text, class_name)
+    path, type_name, description = (expect(part, str) for part in parts[:3])
+    text, class_name = (None if part is None else expect(part, str) for part in parts[3:])
+    omission = Omission(path, type_name, description, text, class_name)
+    if not class_name:
+        return Omitted(omission)
     try:
-        return Omitted(omission, reader.vocabulary.classes.find(class_name) if class_name else None)
+        return Omitted(omission, reader.vocabulary.classes.find(class_name))
     except MissingClass:  # then no code can ask whether the part has this class
         return Omitted(omission)
 
@@ -195,7 +202,9 @@ _WRITTEN_AS_TEXT: Final = (
 FORMS: Final[dict[type[Any], Form]] = {
     int: Form("int", hex, _from_text(partial(int, base=16))),
     float: Form("float", repr, _from_text(float)),
-    complex: Form("complex", lambda v: [v.real, v.imag], _from_numbers(complex, float, 2)),
+    complex: Form(
+        "complex", lambda value: [value.real, value.imag], _from_numbers(complex, float, 2)
+    ),
     str: Form("str", _simplify_string, _from_text(_string)),
     bytes: Form("bytes", _base64, _from_text(_bytes)),
     bytearray: Form("bytearray", _base64, _from_text(lambda text: bytearray(_bytes(text)))),
@@ -206,33 +215,39 @@ FORMS: Final[dict[type[Any], Form]] = {
     OrderedDict: Form("OrderedDict", _pairs, _from_pairs(OrderedDict)),
     Counter: Form("Counter", _pairs, _from_pairs(Counter)),
     defaultdict: Form("defaultdict", _simplify_defaultdict, _read_defaultdict),
-    deque: Form("deque", lambda v: [list(v), v.maxlen], _read_deque),
-    range: Form("range", lambda v: [v.start, v.stop, v.step], _from_numbers(range, int, 3)),
+    deque: Form("deque", lambda value: [list(value), value.maxlen], _read_deque),
+    range: Form(
+        "range", lambda value: [value.start, value.stop, value.step], _from_numbers(range, int, 3)
+    ),
     datetime: Form("datetime", _simplify_clock, partial(_read_clock, datetime)),
     time: Form("time", _simplify_clock, partial(_read_clock, time)),
     date: Form("date", date.isoformat, _from_text(date.fromisoformat)),
     timedelta: Form(
-        "timedelta", lambda v: [v.days, v.seconds, v.microseconds], _from_numbers(timedelta, int, 3)
+        "timedelta",
+        lambda value: [value.days, value.seconds, value.microseconds],
+        _from_numbers(timedelta, int, 3),
     ),
-    timezone: Form("timezone", lambda v: list(v.__getinitargs__()), _read_timezone),
-    ZoneInfo: Form("ZoneInfo", lambda v: v.key, _from_text(_zone)),
+    timezone: Form("timezone", lambda value: list(value.__getinitargs__()), _read_timezone),
+    ZoneInfo: Form("ZoneInfo", lambda value: value.key, _from_text(_zone)),
     # The context of the thread chooses between "e" and "E".
-    Decimal: Form("Decimal", lambda v: str(v).replace("e", "E"), _from_text(Decimal)),
+    Decimal: Form("Decimal", lambda value: str(value).replace("e", "E"), _from_text(Decimal)),
     Fraction: Form(
-        "Fraction", lambda v: [v.numerator, v.denominator], _from_numbers(Fraction, int, 2)
+        "Fraction",
+        lambda value: [value.numerator, value.denominator],
+        _from_numbers(Fraction, int, 2),
     ),
     type(Path()): Form("Path", str, _from_text(Path)),
     **{cls: Form(cls.__name__, str, _from_text(cls)) for cls in _WRITTEN_AS_TEXT},
-    ActorRef: Form("ActorRef", lambda v: v.path, _from_text(ActorRef[Any].at)),
-    Succeeded: Form("ok", lambda v: v.value, _around(Succeeded)),
-    FailedWith: Form("failed", lambda v: v.error, _around(FailedWith)),
-    Died: Form("died", lambda v: v.defect, _around(_died)),
+    ActorRef: Form("ActorRef", lambda value: value.path, _from_text(ActorRef[Any].at)),
+    Succeeded: Form("ok", lambda value: value.value, _around(Succeeded)),
+    FailedWith: Form("failed", lambda value: value.error, _around(FailedWith)),
+    Died: Form("died", lambda value: value.defect, _around(_died)),
     Interrupted: _constant("interrupted", Interrupted),
     Success: Form("Success", Success[Any].unwrap, _around(Success)),
     Failure: Form("Failure", Failure[Any].failure, _around(Failure)),
     Some: Form("Some", Some[Any].unwrap, _around(Some)),
     type(Nothing): _constant("Nothing", lambda: Nothing),
-    Omitted: Form("omitted", lambda v: list(v.__omission__), _read_omitted),
+    Omitted: Form("omitted", lambda value: list(value.__omission__), _read_omitted),
     OmittedError: Form("OmittedError", str, _from_text(OmittedError)),
     type(dataclasses.MISSING): _constant("unset", lambda: dataclasses.MISSING),  # a field's value
 }

@@ -36,7 +36,7 @@ _NOT_STATE: Final = frozenset(
         *("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_private__"),
     }
 )
-# It is any object of the user's, which nobody has asked to store.
+# `AttributeError.obj` can be any object of the user's, which nobody has asked to store.
 _OBJECT_OF_ATTRIBUTE_ERROR: Final = vars(AttributeError)["obj"]
 
 
@@ -73,14 +73,14 @@ def layout_of(cls: Any) -> Layout | None:
         return None
     covered_by_base = () if base is None else base.cls.__mro__
     slots = {
-        name: each
-        for name, each in members.items()
-        if type(each) is MemberDescriptorType and each.__objclass__ not in covered_by_base
+        name: member
+        for name, member in members.items()
+        if type(member) is MemberDescriptorType and member.__objclass__ not in covered_by_base
     }
     has_builtin_repr = base is not None and cls.__repr__ is base.cls.__repr__
-    shown = names_in_repr(cls)
+    shown_fields = names_in_repr(cls)
     if is_exception:  # its repr has its arguments, whatever its fields are
-        shown = tuple(field.name for field in declared or () if not field.is_hidden)
+        shown_fields = tuple(field.name for field in declared or () if not field.is_hidden)
     return Layout(
         cls=cls,
         fields={field.name: field for field in declared or ()},
@@ -88,16 +88,24 @@ def layout_of(cls: Any) -> Layout | None:
         base=base,
         is_model="__private_attributes__" in members and "__pydantic_validator__" in members,
         is_struct=_is_struct(cls),
-        caches_hash=_ATTRS_HASH in getattr(getattr(cls.__hash__, "__code__", None), "co_names", ()),
-        has_own_repr=shown is None and not has_builtin_repr,
-        hidden_fields=frozenset(field.name for field in declared or ()).difference(shown or ()),
+        caches_hash=_caches_hash(cls),
+        has_own_repr=shown_fields is None and not has_builtin_repr,
+        hidden_fields=frozenset(field.name for field in declared or ()).difference(
+            shown_fields or ()
+        ),
     )
 
 
 @lru_cache(maxsize=1024)
 def _members(cls: Any) -> dict[str, Any]:
     """Return the attributes of a class, also the inherited ones, without calling a descriptor."""
-    return {name: each for owner in cls.__mro__[::-1] for name, each in owner.__dict__.items()}
+    return {name: member for owner in cls.__mro__[::-1] for name, member in owner.__dict__.items()}
+
+
+def _caches_hash(cls: Any) -> bool:
+    """Return whether attrs has given the class a `__hash__` that keeps its result."""
+    code = getattr(cls.__hash__, "__code__", None)
+    return code is not None and _ATTRS_HASH in code.co_names
 
 
 def _is_struct(cls: Any) -> bool:
@@ -110,21 +118,24 @@ def _is_named_tuple(cls: Any) -> bool:
 
 def other_attributes(value: object, layout: Layout) -> dict[str, object]:
     """Return the attributes that are no fields, such as `__post_init__` sets; without caches."""
-    found: dict[str, object] = {}
+    attributes: dict[str, object] = {}
     if layout.cls.__dictoffset__:
-        for name, each in vars(value).items():
-            is_known = name in layout.fields or name in _NOT_STATE
-            if not is_known and type(getattr(layout.cls, name, None)) is not cached_property:
-                found[name] = each
+        for name, content in vars(value).items():
+            is_excluded = name in layout.fields or name in _NOT_STATE
+            if is_excluded:
+                continue
+            is_cache = type(getattr(layout.cls, name, None)) is cached_property
+            if not is_cache:
+                attributes[name] = content
     for name, slot in layout.slots.items():
         if name in layout.fields or name in _NOT_STATE or slot is _OBJECT_OF_ATTRIBUTE_ERROR:
             continue
-        each = getattr(value, name, NO_DEFAULT)
+        content = getattr(value, name, NO_DEFAULT)
         # An OSError whose `filename` was set to None has another text than one that never had it.
-        is_unset = each is None and native_base(slot.__objclass__) is slot.__objclass__
-        if each is not NO_DEFAULT and not is_unset:
-            found[name] = each
-    return found
+        is_unset = content is None and native_base(slot.__objclass__) is slot.__objclass__
+        if content is not NO_DEFAULT and not is_unset:
+            attributes[name] = content
+    return attributes
 
 
 def can_be_attribute(name: str, layout: Layout) -> bool:
@@ -152,31 +163,31 @@ def default_of(field: DeclaredField, layout: Layout) -> object:
 
 def constant_defaults(cls: Any) -> dict[str, object]:
     """Return the defaults of a class's fields that are the same for each instance."""
-    found: dict[str, object] = {}
+    defaults: dict[str, object] = {}
     for field in declared_fields(cls) or ():
         if field.default is not NO_DEFAULT:
-            found[field.name] = field.default
+            defaults[field.name] = field.default
         elif field.factory is not None:
             try:
                 if _is_constant(field.factory):
-                    found[field.name] = field.factory()
+                    defaults[field.name] = field.factory()
             except Exception:  # noqa: S112 - it needs an argument, or refers to itself
                 continue
-    return found
+    return defaults
 
 
 def _is_constant(factory: Any) -> bool:
     """Return whether a factory is such as `list` or `lambda: [1]`, and not such as `date.today`."""
     if type(factory) is FunctionType:
         variables = vars(builtins) | factory.__globals__
-        unexplained = set(factory.__code__.co_names)
+        unknown_names = set(factory.__code__.co_names)
         for name in factory.__code__.co_names:
             used = variables.get(name)
             if isinstance(used, EnumType):
-                unexplained -= {name, *used.__members__}
+                unknown_names -= {name, *used.__members__}
             elif _is_constant(used):
-                unexplained.discard(name)
-        return not unexplained and not factory.__closure__
+                unknown_names.discard(name)
+        return not unknown_names and not factory.__closure__
     cls = getattr(factory, "__origin__", factory)  # of `list[str]`
     if not isinstance(cls, type):
         return False
@@ -190,30 +201,30 @@ def instance_of(layout: Layout, attributes: dict[str, object], plain: object = N
     """Make an object that is no exception. *plain* is its builtin value, if it has a `base`."""
     cls = layout.cls
     if layout.base is not None:
-        made = layout.base.derive(cls, plain)
+        instance = layout.base.derive(cls, plain)
     elif tuple in cls.__mro__:
-        made = BASES[tuple].derive(cls, [attributes.pop(name) for name in layout.fields])
+        instance = BASES[tuple].derive(cls, [attributes.pop(name) for name in layout.fields])
     elif layout.is_struct:
-        made = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
+        instance = _struct(cls, {name: attributes.pop(name) for name in layout.fields})
     else:
-        made = object.__new__(cls)
+        instance = object.__new__(cls)
     if layout.caches_hash:
         attributes[_ATTRS_HASH] = None
-    set_attributes(made, attributes, layout.slots)
-    return made
+    set_attributes(instance, attributes, layout.slots)
+    return instance
 
 
 def set_attributes(
-    made: object, attributes: Mapping[str, object], slots: Mapping[str, MemberDescriptorType]
+    instance: object, attributes: Mapping[str, object], slots: Mapping[str, MemberDescriptorType]
 ) -> None:
-    """Set attributes, past any `__setattr__` and property."""
-    for name, each in attributes.items():
-        if each is NO_DEFAULT:
+    """Set attributes without calling any `__setattr__` or property."""
+    for name, content in attributes.items():
+        if content is NO_DEFAULT:
             continue
         if name in slots:
-            slots[name].__set__(made, each)
+            slots[name].__set__(instance, content)
         else:
-            object.__getattribute__(made, "__dict__")[name] = each
+            object.__getattribute__(instance, "__dict__")[name] = content
 
 
 class Unannounced:
@@ -230,9 +241,9 @@ def _struct(cls: Any, fields: dict[str, object]) -> object:
     """Make a struct of msgspec, which only its constructor can allocate."""
     if not hasattr(cls, "__post_init__"):
         return cls(**fields)
-    made = _without_post_init(cls)(**fields)
-    vars(object)["__class__"].__set__(made, cls)
-    return made
+    struct = _without_post_init(cls)(**fields)
+    vars(object)["__class__"].__set__(struct, cls)
+    return struct
 
 
 @lru_cache(maxsize=1024)

@@ -55,7 +55,9 @@ def content_of(value: Any) -> object:
     if not is_wrapper(cls):
         return NO_DEFAULT
     is_secret = _URL_BASES.isdisjoint(_bases_in_pydantic(cls))
-    return value.get_secret_value() if is_secret else str(value)
+    if is_secret:
+        return value.get_secret_value()
+    return str(value)
 
 
 def wrapper_of(cls: Any, content: object) -> object:
@@ -87,14 +89,14 @@ def restore_model(model: Any, layout: Layout, state: dict[str, object], stored: 
     extra: dict[str, object] | None = None
     if "!extra" in state or layout.cls.model_config.get("extra") == "allow":
         extra = expect_dict(state.get("!extra", {}))
-    given = stored
+    fields_set = stored
     if "!set" in state:
-        given = {expect(name, str) for name in expect_list(state["!set"])}
-        given &= {*layout.fields, *(extra or ())}
+        fields_set = {expect(name, str) for name in expect_list(state["!set"])}
+        fields_set &= {*layout.fields, *(extra or ())}
     private: dict[str, object] | None = None
     if layout.cls.__private_attributes__:
         private = _with_private_defaults(layout.cls, expect_dict(state.get("!private", {})))
-    object.__setattr__(model, "__pydantic_fields_set__", given)
+    object.__setattr__(model, "__pydantic_fields_set__", fields_set)
     for name, content in (("__pydantic_extra__", extra), ("__pydantic_private__", private)):
         if name in layout.slots or content is not None:  # a `RootModel` has no such slots
             object.__setattr__(model, name, content)
@@ -120,8 +122,8 @@ def serialized_field(model: Any, name: str) -> str | None:
             model, mode="json", include={name}, by_alias=False, round_trip=True, warnings="error"
         )
         text = json.dumps(dumped if model.__pydantic_root_model__ else dumped[name])
-        again = validated_field(origin_of(class_of(model)), name, text)
-        is_equal = type(again) is type(content) and bool(again == content)
+        restored = validated_field(origin_of(class_of(model)), name, text)
+        is_equal = type(restored) is type(content) and bool(restored == content)
     except Exception:  # of pydantic, or of the user's serializers and validators
         return None
     return text if is_equal else None
@@ -141,7 +143,7 @@ def validated_field(cls: Any, name: str, text: str) -> object:
 @lru_cache(maxsize=1024)
 def _validator(cls: Any, name: str) -> Any:
     schema = cls.__pydantic_core_schema__
-    definitions = {each["ref"]: each for each in schema.get("definitions", ())}
+    definitions = {definition["ref"]: definition for definition in schema.get("definitions", ())}
     while schema["type"] != "model":  # past the validators of the whole model
         is_reference = schema["type"] == "definition-ref"
         schema = definitions[schema["schema_ref"]] if is_reference else schema["schema"]
@@ -169,10 +171,10 @@ def validation_error_of(cls: Any, settings: list[object], lines: Iterable[object
     """Make a `ValidationError` from its title, type of input and `hide_input`, and its `errors`."""
     title, input_type, hide_input = expect_list(settings, 3)
     details = [_detail(expect_dict(line)) for line in lines]
-    made: BaseException = cls.from_exception_data(
+    error: BaseException = cls.from_exception_data(
         expect(title, str), details, expect(input_type, str), expect(hide_input, bool)
     )
-    return made
+    return error
 
 
 def _detail(line: dict[str, object]) -> dict[str, object]:

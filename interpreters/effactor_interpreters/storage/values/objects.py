@@ -73,8 +73,12 @@ def _write_field(
         if text is None:
             raise
         serialized = writer.write_part([text, quoted(content)], "", is_hidden=is_hidden)
-        return (f"?~{name}" if content is field.default else f"~{name}"), serialized
-    return (f"?{name}" if writer.is_default(layout, name, data) else name), data
+        if content is field.default:
+            return f"?~{name}", serialized
+        return f"~{name}", serialized
+    if writer.is_default(layout, name, data):
+        return f"?{name}", data
+    return name, data
 
 
 def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -> object:
@@ -85,11 +89,11 @@ def read_object(layout: Layout, state: dict[str, object], reader: ValueReader) -
     plain = None
     if layout.base is not None:
         plain = expect(reader.read_unshared(state["!value"]), layout.base.cls)
-    made = instance_of(layout, attributes, plain)
+    instance = instance_of(layout, attributes, plain)
     if layout.is_model:
-        rest = {key: reader.read_unshared(state[key]) for key in _MODEL_KEYS if key in state}
-        models.restore_model(made, layout, rest, layout.fields.keys() & stored_names)
-    return made
+        model_state = {key: reader.read_unshared(state[key]) for key in _MODEL_KEYS if key in state}
+        models.restore_model(instance, layout, model_state, layout.fields.keys() & stored_names)
+    return instance
 
 
 def read_attributes(

@@ -12,7 +12,7 @@ from effactor.errors import NotStored
 class Omission(NamedTuple):
     """What is stored about a part that is not."""
 
-    place: str  # such as "HTTPStatusError.response"
+    path: str  # such as "HTTPStatusError.response"
     type_name: str
     description: str  # its repr, shortened
     text: str | None = None  # its `str`, only if that was the text of the exception
@@ -58,7 +58,7 @@ class Omitted:
 
 
 def _refuse(omitted: Omitted, *_arguments: object, **_keywords: object) -> NoReturn:
-    raise NotStored(omitted.__omission__.place, omitted.__omission__.type_name)
+    raise NotStored(omitted.__omission__.path, omitted.__omission__.type_name)
 
 
 # Python looks these up in the class, not by `__getattr__`. Without them it would answer by itself,

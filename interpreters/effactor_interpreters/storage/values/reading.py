@@ -60,7 +60,9 @@ class ValueReader:
     @cached_property
     def inside_object(self) -> ValueReader:
         """Reads the attributes of an object. If that is a key, its `__hash__` will use them."""
-        return self if self._references is References.ALL else self.for_user_code
+        if self._references is References.ALL:
+            return self
+        return self.for_user_code
 
     def read(self, data: Any) -> object:
         """Return the value of JSON data."""
@@ -74,12 +76,12 @@ class ValueReader:
             if key.startswith("$"):
                 return self._read_tagged(key, content)
         return {
-            key: self.read(each) if type(each) in _NESTED else each for key, each in data.items()
+            key: self.read(item) if type(item) in _NESTED else item for key, item in data.items()
         }
 
     def read_list(self, items: list[object]) -> list[object]:
         """Return the values of a list of JSON data."""
-        return [self.read(each) if type(each) in _NESTED else each for each in items]
+        return [self.read(item) if type(item) in _NESTED else item for item in items]
 
     def read_part(self, data: object, name: str) -> object:
         """Read an attribute. A refusal names it."""
@@ -96,7 +98,9 @@ class ValueReader:
         while class_of(inner) is dict and inner.keys() == {"$hidden"}:
             inner = inner["$hidden"]
         is_reference = class_of(inner) is dict and any(key in inner for key in _REFERENCES)
-        return (self.for_user_code if is_reference else self).read(data)
+        if is_reference:
+            return self.for_user_code.read(data)
+        return self.read(data)
 
     def read_registered(self, conversion: Conversion, data: object) -> object:
         """Return the value of what a registered `encode` has returned."""

@@ -10,40 +10,46 @@ T = TypeVar("T")
 
 
 class RefusedPart(Exception):
-    """Becomes `Unencodable` or `Undecodable`. It learns its place while it unwinds."""
+    """Becomes `Unencodable` or `Undecodable`. It learns its path while it unwinds."""
 
     def __init__(self, reason: str, detail: str = "") -> None:
         """The *reason* has names of classes and fields only. The *detail* may quote data."""
         super().__init__(reason)
         self._reason = reason
         self._detail = detail
-        self._place = ""
+        self._path = ""
         self._part = ""
 
     def about(self, part: object) -> RefusedPart:
         """Quote the part that is refused, unless one inside it is quoted already."""
-        self._part = self._part or quoted(part)
+        if not self._part:
+            self._part = quoted(part)
         return self
 
     def within(self, step: str) -> RefusedPart:
-        """Prepend a step such as `.total` or `[1]` to the place."""
-        self._place = step + self._place
+        """Prepend a step such as `.total` or `[1]` to the path."""
+        self._path = step + self._path
         return self
 
     def hidden(self) -> RefusedPart:
-        """Forget all data, also the keys in the place, because a hidden field contains them."""
+        """Forget all data, also the keys in the path, because a hidden field contains them."""
         self._detail = ""
-        self._place = ""
-        self._part = self._part and "<hidden>"
+        self._path = ""
+        if self._part:
+            self._part = "<hidden>"
         return self
 
     def text(self) -> str:
-        """Return the place, the part and the reason."""
-        reason = f"{self._reason} ({self._detail})" if self._detail else self._reason
-        place = one_line(self._place.removeprefix("."), 200)
-        if place and self._part:
-            place = f"{place} is {self._part}"
-        return one_line(f"{place}: {reason}" if place else reason, 1000)
+        """Return the path, the part and the reason."""
+        text = self._reason
+        if self._detail:
+            text = f"{text} ({self._detail})"
+        path = one_line(self._path.removeprefix("."), 200)
+        if path and self._part:
+            text = f"{path} is {self._part}: {text}"
+        elif path:
+            text = f"{path}: {text}"
+        return one_line(text, 1000)
 
 
 class MissingClass(RefusedPart):

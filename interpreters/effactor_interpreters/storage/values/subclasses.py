@@ -35,9 +35,9 @@ def _immutable(base: Any, plain: Callable[[Any], object]) -> BuiltinBase:
 
 def _mutable(base: Any, plain: Callable[[Any], object]) -> BuiltinBase:
     def derive(cls: Any, value: object) -> object:
-        made = base.__new__(cls)
-        base.__init__(made, value)
-        return made
+        instance = base.__new__(cls)
+        base.__init__(instance, value)
+        return instance
 
     return BuiltinBase(base, plain, derive)
 
@@ -50,17 +50,17 @@ def _of_attributes(base: Any, *names: str) -> BuiltinBase:
 
 
 def _ordered_dict(cls: Any, value: Any) -> object:
-    base: Any = OrderedDict
-    made = base.__new__(cls)
-    for key, each in base.items(value):
-        base.__setitem__(made, key, each)
-    return made
+    base = OrderedDict[object, object]
+    instance: OrderedDict[object, object] = OrderedDict.__new__(cls)
+    for key, item in base.items(value):
+        base.__setitem__(instance, key, item)
+    return instance
 
 
 def _uuid(cls: Any, value: UUID) -> object:
-    made = object.__new__(cls)
-    UUID.__init__(made, int=value.int)
-    return made
+    instance = object.__new__(cls)
+    UUID.__init__(instance, int=value.int)
+    return instance
 
 
 _DAY: Final = ("year", "month", "day")

@@ -161,12 +161,14 @@ class Values:
 
 
 def from_json(text: str) -> Any:
-    """Do what `json.loads` does. Our own texts have no spaces around them, which is quicker."""
+    """Do what `json.loads` does, but more quickly for a text without spaces around it."""
     try:
         data, end = _scan_json(text)
     except ValueError:
         return json.loads(text)
-    return data if end == len(text) else json.loads(text)
+    if end != len(text):
+        return json.loads(text)
+    return data
 
 
 def undecodable(what: str, text: object, reason: str) -> Undecodable:

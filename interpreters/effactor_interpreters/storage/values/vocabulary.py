@@ -42,7 +42,7 @@ class Vocabulary:
         self.classes = classes
         self.conversions = conversions
         self.conversions_by_name: dict[str, Conversion] = {
-            each.name: each for each in conversions.values()
+            conversion.name: conversion for conversion in conversions.values()
         }
         self.shared: SharedObjects = SharedObjects(shared)
         self.extension = extension

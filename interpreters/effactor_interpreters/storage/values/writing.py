@@ -19,7 +19,7 @@ from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import Layout, constant_defaults, layout_of
 from effactor_interpreters.storage.values.objects import member_name, write_object
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
-from effactor_interpreters.storage.values.refusal import RefusedPart, refusal_of
+from effactor_interpreters.storage.values.refusal import RefusedPart, expect_list, refusal_of
 from effactor_interpreters.storage.values.subclasses import plain_equal
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
 
@@ -36,7 +36,7 @@ to_json: Final = json.JSONEncoder(
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _LARGEST_JSON_INTEGER: Final = (1 << 64) - 1
 # The rest is for the texts and the placeholders that stand for what does not fit.
-_ROOM_FOR_PARTS_OF_EXCEPTIONS: Final = MAX_BYTES * 9 // 10
+_MAX_BYTES_OF_EXCEPTION_PARTS: Final = MAX_BYTES * 9 // 10
 
 
 @final
@@ -51,7 +51,7 @@ class ValueWriter:
         self.omitted_count: int = 0
         self._shared_names = reader.vocabulary.shared.names_by_id
         self._enclosing: set[int] = set()  # the ids of the values around the current part
-        self._room: int = _ROOM_FOR_PARTS_OF_EXCEPTIONS
+        self._free_bytes: int = _MAX_BYTES_OF_EXCEPTION_PARTS
 
     def write(self, value: Any) -> object:
         """Return the JSON data of a value."""
@@ -89,19 +89,19 @@ class ValueWriter:
 
     def try_to_write(self, part: object, reader: ValueReader) -> object:
         """Write a part of an exception; `NO_DEFAULT` if it does not fit, or *reader* refuses it."""
-        room = self._room
+        free_bytes = self._free_bytes
         try:
             data = self.write(part)
             reader.read(data)
             size = len(to_json(data).encode())
         except Exception:
-            self._room = room
+            self._free_bytes = free_bytes
             return NO_DEFAULT
-        # An exception has omitted what does not fit.
-        if size > room and not issubclass(class_of(part), BaseException):
-            self._room = room
+        # A nested exception is kept: it has already omitted those of its parts that do not fit.
+        if size > free_bytes and not issubclass(class_of(part), BaseException):
+            self._free_bytes = free_bytes
             return NO_DEFAULT
-        self._room = room - size
+        self._free_bytes = free_bytes - size
         return data
 
     def is_default(self, layout: Layout, name: str, data: object) -> bool:
@@ -137,9 +137,10 @@ class ValueWriter:
         if form is not None:
             return self._write_form(value, form)
         extension = self.vocabulary.extension
-        parts = None if extension is None else extension.to_parts(value)
-        if parts is not None:
-            return {"$extension": self._write_items(parts)}
+        if extension is not None:
+            parts = extension.to_parts(value)
+            if parts is not None:
+                return {"$extension": self._write_items(parts)}
         conversion = self.vocabulary.conversion_of(cls)
         if conversion is not None:
             return self._write_registered(value, conversion)
@@ -148,8 +149,8 @@ class ValueWriter:
     def _write_items(self, items: list[object]) -> list[object]:
         written: list[object] = []
         try:
-            for each in items:
-                written.append(self.write(each))  # noqa: PERF401 - its length is the failing index
+            for item in items:
+                written.append(self.write(item))  # noqa: PERF401 - its length is the failing index
         except RefusedPart as refusal:
             raise refusal.within(f"[{len(written)}]") from None
         return written
@@ -161,31 +162,31 @@ class ValueWriter:
 
     def _write_entries(self, entries: dict[str, object]) -> dict[str, object]:
         written: dict[str, object] = {}
-        for key, each in entries.items():
+        for key, item in entries.items():
             try:
-                written[key] = self.write(each)
+                written[key] = self.write(item)
             except RefusedPart as refusal:
                 raise refusal.within(f"[{quoted(key, 50)}]") from None
         return written
 
     def _write_form(self, value: object, form: Form) -> object:
-        data: Any = self.write(form.simplify(value))
+        data = self.write(form.simplify(value))
         if type(value) in {set, frozenset}:
-            data.sort(key=to_json)  # the same text under each hash seed
+            expect_list(data).sort(key=to_json)  # the same text under each hash seed
         elif type(value) in {Omitted, OmittedError}:
             self.omitted_count += 1
         return {f"${form.tag}": data}
 
     def _write_registered(self, value: object, conversion: Conversion) -> object:
         data = self.write(conversion.encode(value))
-        again = self.reader.read_registered(conversion, data)
+        restored = self.reader.read_registered(conversion, data)
         if class_of(value).__eq__ is object.__eq__:
-            is_same = self.write(conversion.encode(again)) == data
+            is_same = self.write(conversion.encode(restored)) == data
         else:
-            is_same = bool(again == value)
-        if type(again) is not type(value) or not is_same:
+            is_same = bool(restored == value)
+        if type(restored) is not type(value) or not is_same:
             reason = f"the encode and decode of {conversion.name} change it; mend them"
-            raise RefusedPart(reason, f"it would come back as {quoted(again)}")
+            raise RefusedPart(reason, f"it would come back as {quoted(restored)}")
         return {"$registered": [conversion.name, data, self.write(quoted(value))]}
 
     def _write_instance(self, value: Any) -> object:
@@ -226,7 +227,8 @@ def why_no_value(cls: type[Any]) -> str:
 
 @lru_cache(maxsize=1024)
 def _written_defaults(reader: ValueReader, cls: Any) -> dict[str, object]:
-    layout: Any = layout_of(cls)
+    layout = layout_of(cls)
+    assert layout is not None  # only classes with a layout have fields that are written
     written: dict[str, object] = {}
     for name, default in constant_defaults(cls).items():
         try:
