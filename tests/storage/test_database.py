@@ -65,7 +65,7 @@ def names_in(file: Path) -> list[str]:
 
 
 def modes_beside(file: Path) -> dict[str, int]:
-    return {each.name: stat.S_IMODE(each.stat().st_mode) for each in file.parent.iterdir()}
+    return {path.name: stat.S_IMODE(path.stat().st_mode) for path in file.parent.iterdir()}
 
 
 # ---------------------------------------------------------------- transactions

@@ -128,7 +128,7 @@ class Declined(Exception):
     pass
 
 
-def again(value: object) -> Any:
+def round_trip(value: object) -> Any:
     return VALUES.loads(VALUES.dumps(value).encode().decode())
 
 
@@ -155,8 +155,8 @@ values = st.recursive(
 @settings(max_examples=150)
 @given(values)
 def test_a_value_comes_back_the_same(value: object) -> None:
-    assert repr(again(value)) == repr(value)
-    assert VALUES.digest(again(value)) == VALUES.digest(value)
+    assert repr(round_trip(value)) == repr(value)
+    assert VALUES.digest(round_trip(value)) == VALUES.digest(value)
 
 
 @pytest.mark.parametrize(
@@ -171,40 +171,40 @@ def test_a_value_comes_back_the_same(value: object) -> None:
     ],
 )
 def test_each_kind_comes_back_equal(value: object) -> None:
-    assert again(value) == value
-    assert repr(again(value)) == repr(value)
+    assert round_trip(value) == value
+    assert repr(round_trip(value)) == repr(value)
 
 
 def test_numbers_without_equality_or_digits_come_back() -> None:
-    assert repr(again([float("nan"), Decimal("sNaN")])) == "[nan, Decimal('sNaN')]"
-    assert again(-(7**20_000)) == -(7**20_000)
+    assert repr(round_trip([float("nan"), Decimal("sNaN")])) == "[nan, Decimal('sNaN')]"
+    assert round_trip(-(7**20_000)) == -(7**20_000)
 
 
 def test_a_ref_loses_its_incarnation() -> None:
     ref: ActorRef[Any] = pickle.loads(pickle.dumps(ActorRef[Any].at("/a")))
     ref.incarnation = 7
-    assert again(ref) == ActorRef[Any].at("/a")
-    assert VALUES.digest(ref) == VALUES.digest(again(ref))
+    assert round_trip(ref) == ActorRef[Any].at("/a")
+    assert VALUES.digest(ref) == VALUES.digest(round_trip(ref))
 
 
 def test_attributes_beside_the_fields_are_kept_but_no_caches() -> None:
     derived = Derived(2)
     assert derived.lock
-    assert vars(again(derived)) == {"net": 2, "gross": 4}
-    assert vars(again(Box.Lid())) == {}
-    assert again({Coin("a")}) == {Coin("a")}
-    assert again({Note(1)}) == {Note(1)}
+    assert vars(round_trip(derived)) == {"net": 2, "gross": 4}
+    assert vars(round_trip(Box.Lid())) == {}
+    assert round_trip({Coin("a")}) == {Coin("a")}
+    assert round_trip({Note(1)}) == {Note(1)}
 
 
 def test_a_pydantic_model_comes_back_without_its_validators() -> None:
     user = User.model_validate({"userName": "ada", "age": 3})
     user._mood = "t"  # pyright: ignore[reportPrivateUsage]
-    assert again(user) == user
-    assert again(user).model_fields_set == {"name", "age"}
+    assert round_trip(user) == user
+    assert round_trip(user).model_fields_set == {"name", "age"}
     older = VALUES.dumps(user).replace('{"_mood":"t"}', "{}")
     assert VALUES.loads(older)._mood == "none"
     dated = User.model_validate({"userName": "a", "seen": "2026-01-01T00:00:00+01:00"})
-    assert again([dated, Page[int](total=1)]) == [dated, Page[int](total=1)]
+    assert round_trip([dated, Page[int](total=1)]) == [dated, Page[int](total=1)]
 
 
 def local() -> object:
@@ -246,7 +246,7 @@ def test_what_cannot_come_back_is_refused_but_has_a_digest(make: Any, reason: st
 
 
 def test_the_deepest_value_comes_back() -> None:
-    assert again(deep(100)) == deep(100)
+    assert round_trip(deep(100)) == deep(100)
 
 
 @pytest.mark.parametrize("new", [Grown(5), Page(total=5)])
@@ -292,12 +292,13 @@ print(values.loads('{"$effactor.agents:TaskStatus":"FAILED"}'))
 
 def test_a_script_and_its_module_agree_whatever_the_hash_seed(tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(SCRIPT)
-    script, module = (
-        subprocess.check_output(
-            [sys.executable, *how], cwd=tmp_path, env=os.environ | {"PYTHONHASHSEED": seed}
-        )
-        for seed, how in (("1", ["shop.py"]), ("2", ["-c", "import shop"]))
-    )
+
+    def output_of(*arguments: str, seed: str) -> bytes:
+        environment = os.environ | {"PYTHONHASHSEED": seed}
+        return subprocess.check_output([sys.executable, *arguments], cwd=tmp_path, env=environment)
+
+    script = output_of("shop.py", seed="1")
+    module = output_of("-c", "import shop", seed="2")
     assert script == module
     assert script.startswith(b'{"$shop:Order":{"tags":{"$set":["a","b","c","d","e","f"]}}}')
     assert script.split()[-2:] == [b"True", b"TaskStatus.FAILED"]
@@ -389,7 +390,7 @@ def test_a_digest_ignores_order_but_tells_values_apart() -> None:
     different: list[object] = [1, "1", 1.5, True, None, [1, 2], [2, 1], (1, 2), "x" * 2**21, b"1"]
     different += [Grown(1), Grown(1, sizes=[]), Grown(1, "a"), Receipt(1), Declined(1), Declined(2)]
     different += [len, local, cycle, Receipt, Grown, partial(deep, 1), partial(deep, 2), object()]
-    assert len({VALUES.digest(each) for each in different}) == len(different)
+    assert len({VALUES.digest(value) for value in different}) == len(different)
 
 
 def test_a_digest_calls_no_eq_and_no_factory_that_varies() -> None:
@@ -401,9 +402,11 @@ def test_a_digest_calls_no_eq_and_no_factory_that_varies() -> None:
     plain = dataclasses.make_dataclass("Dated", ["day"])
     for factory in (date.today, lambda: date.today()):  # noqa: DTZ011, PLW0108
         dated = dataclasses.make_dataclass("Dated", [("day", date, field(default_factory=factory))])
-        assert VALUES.digest(value := dated()) == VALUES.digest(plain(value.day))
+        value = dated()
+        assert VALUES.digest(value) == VALUES.digest(plain(value.day))
         outer = dataclasses.make_dataclass("Dated", [("day", Any, field(default_factory=dated))])
-        assert VALUES.digest(value := outer()) == VALUES.digest(plain(value.day))
+        value = outer()
+        assert VALUES.digest(value) == VALUES.digest(plain(value.day))
 
 
 def test_an_exit_that_cannot_be_stored_is_refused_with_the_way_out() -> None:
@@ -454,10 +457,10 @@ async def test_a_topic_reads_a_former_name_as_a_declared_type() -> None:
         (lambda: 1, "a lambda"),
         (threading.Lock(), "a lock"),
         (threading.Event().wait, "a Event"),
-        (partial(again, object()), "a object"),
+        (partial(round_trip, object()), "a object"),
         (cycle(), "a value that contains itself"),
     ],
-    ids=lambda each: each if isinstance(each, str) else "",
+    ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_strict_digest_refuses_what_it_would_not_cover(part: object, named: str) -> None:
     with pytest.raises(Unencodable, match=f"{named}.* cannot be compared.*shared="):
@@ -477,7 +480,7 @@ def test_a_strict_digest_compares_code_and_shared_objects_by_name() -> None:
     second = threading.Event()
     shared = VALUES.with_shared({"first": first, "second": second})
     different: list[object] = [first, second, first.wait, second.wait, first.set, len, deep, Grown]
-    different += [topic("a", int, key=lambda each: each), topic("b", int), ActorRef[Any].at("/a")]
+    different += [topic("a", int, key=lambda value: value), topic("b", int), ActorRef[Any].at("/a")]
     different += [partial(deep, 1), functools.cache(cycle), Path.cwd, "a".upper, "b".upper]
     different += [list[int], list[str]]
-    assert len({shared.strict_digest(each) for each in different}) == len(different)
+    assert len({shared.strict_digest(value) for value in different}) == len(different)

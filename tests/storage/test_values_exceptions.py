@@ -60,7 +60,7 @@ class Wordy(Exception):
 Renamed = type("NameThatNoVariableHas", (Declined,), {"__module__": "generated"})
 
 
-def again(value: object) -> Any:
+def round_trip(value: object) -> Any:
     return VALUES.loads(VALUES.dumps(value))
 
 
@@ -88,12 +88,12 @@ def again(value: object) -> Any:
 )
 def test_an_exception_keeps_its_class_text_and_attributes(error: Exception) -> None:
     error.add_note("a note")
-    back = again(error)
-    assert type(back) is type(error)
-    assert str(back) == str(error)
-    assert vars(back) == vars(error)
+    restored = round_trip(error)
+    assert type(restored) is type(error)
+    assert str(restored) == str(error)
+    assert vars(restored) == vars(error)
     for name in ("args", "code", "errno", "filename", "exceptions"):
-        assert repr(getattr(back, name, None)) == repr(getattr(error, name, None))
+        assert repr(getattr(restored, name, None)) == repr(getattr(error, name, None))
 
 
 def test_a_variable_that_has_another_class_now_is_not_taken_for_the_stored_one() -> None:
@@ -122,26 +122,27 @@ class Order(pydantic.BaseModel):
 def test_a_validation_error_of_pydantic_keeps_its_errors() -> None:
     with pytest.raises(pydantic.ValidationError) as caught:
         Order.model_validate({"count": 0, "item": "tea", "note": "bah", "lock": threading.Lock()})
-    back = again(again(caught.value))
-    assert type(back) is pydantic.ValidationError
-    assert back.json(include_input=False) == caught.value.json(include_input=False)
-    assert back.errors()[0]["input"] == 0
-    assert "item: Value error, no tea" in shown(VALUES.dumps(back))
+    restored = round_trip(round_trip(caught.value))
+    assert type(restored) is pydantic.ValidationError
+    assert restored.json(include_input=False) == caught.value.json(include_input=False)
+    assert restored.errors()[0]["input"] == 0
+    assert "item: Value error, no tea" in shown(VALUES.dumps(restored))
 
 
 def test_an_exception_keeps_its_cause_once() -> None:
     error: Exception = Declined("x")
     for _ in range(10):
         error = errors.HandlerFailed("/a", 1, error)
-    back = again(error)
-    assert back.cause is back.__cause__ is back.args[2]
+    restored = round_trip(error)
+    assert restored.cause is restored.__cause__
+    assert restored.cause is restored.args[2]
     assert VALUES.dumps(error).count("Declined") == 1
 
 
 def test_a_cause_is_only_text_where_its_class_is_not_loaded() -> None:
     error = Declined("x")
     error.__cause__ = httpx.ConnectError("refused")
-    assert type(again(error).__cause__) is httpx.ConnectError
+    assert type(round_trip(error).__cause__) is httpx.ConnectError
     elsewhere = VALUES.loads(VALUES.dumps(error).replace("httpx", "not_loaded"))
     assert str(elsewhere.__cause__) == "ConnectError('refused')"
 
@@ -166,19 +167,19 @@ def circular() -> Exception:
     ids=["httpx", "an argument", "the only argument", "large", "large together", "circular"],
 )
 def test_an_exception_is_stored_without_the_parts_that_cannot_be(error: Exception) -> None:
-    back = again(error)
-    assert type(back) is type(error)
-    assert str(back) == str(error)
+    restored = round_trip(error)
+    assert type(restored) is type(error)
+    assert str(restored) == str(error)
 
 
 def test_a_text_of_megabytes_is_shortened() -> None:
-    assert error_text(again(ValueError("x" * 2**21))).startswith("ValueError: ")
+    assert error_text(round_trip(ValueError("x" * 2**21))).startswith("ValueError: ")
 
 
 def test_a_text_that_needs_an_omitted_part_is_stored() -> None:
-    back = again(again(Wordy(threading.Lock())))
-    assert isinstance(back, Wordy)
-    assert str(back) == "locked: False"
+    restored = round_trip(round_trip(Wordy(threading.Lock())))
+    assert isinstance(restored, Wordy)
+    assert str(restored) == "locked: False"
     assert Wordy.subclasses == 0
 
 
@@ -186,7 +187,7 @@ def unavailable() -> Any:
     request = httpx.Request("POST", "https://example.com/pay")
     with pytest.raises(httpx.HTTPStatusError) as caught:
         httpx.Response(503, request=request).raise_for_status()
-    return again(caught.value)
+    return round_trip(caught.value)
 
 
 USES: dict[str, Callable[[Any], object]] = {
@@ -214,8 +215,8 @@ def test_each_use_of_an_omitted_part_says_what_to_do(use: str) -> None:
 def test_an_omitted_part_has_the_class_and_the_repr_of_the_real_one() -> None:
     response = unavailable().response
     assert isinstance(response, httpx.Response)
-    for each in (response, copy.deepcopy(response), pickle.loads(pickle.dumps(response))):
-        assert repr(each) == "<Response [503 Service Unavailable]>"
+    for part in (response, copy.deepcopy(response), pickle.loads(pickle.dumps(response))):
+        assert repr(part) == "<Response [503 Service Unavailable]>"
 
 
 def local_class() -> type[Exception]:
@@ -229,16 +230,16 @@ def local_class() -> type[Exception]:
 
 def test_a_local_class_is_kept_in_its_process() -> None:
     for cls in (local_class(), local_class()):
-        assert type(again(cls())) is cls
+        assert type(round_trip(cls())) is cls
 
 
 def test_a_local_class_that_does_not_exist_keeps_its_name_bases_and_text() -> None:
     text = VALUES.dumps(local_class()(5)).replace("NoFunds", "Gone")
-    back = again(VALUES.loads(text))
-    assert error_text(back) == "Gone: no funds"
-    assert isinstance(back, Declined)
-    assert isinstance(back, KeyError)
-    assert back.args == (5,)
+    restored = round_trip(VALUES.loads(text))
+    assert error_text(restored) == "Gone: no funds"
+    assert isinstance(restored, Declined)
+    assert isinstance(restored, KeyError)
+    assert restored.args == (5,)
 
 
 def raised(error: Exception) -> Exception:
@@ -248,20 +249,21 @@ def raised(error: Exception) -> Exception:
         return error
 
 
-def through(outcome: Any) -> Any:
+def exit_round_trip(outcome: Any) -> Any:
     return VALUES.loads_exit(VALUES.dumps_exit(outcome))
 
 
 def test_a_defect_notes_where_it_was_raised() -> None:
     error = raised(Declined("x"))
     failed = FailedWith(errors.HandlerFailed("/a", 1, error))
-    for back in (through(Died(error)).defect, through(failed).error.cause):
-        assert f'File "{__file__}", line' in back.__notes__[0]
-        assert VALUES.digest(back) == VALUES.digest(error)
-    assert vars(error) == vars(through(FailedWith(error)).error) == {}
+    for restored in (exit_round_trip(Died(error)).defect, exit_round_trip(failed).error.cause):
+        assert f'File "{__file__}", line' in restored.__notes__[0]
+        assert VALUES.digest(restored) == VALUES.digest(error)
+    assert vars(error) == {}
+    assert vars(exit_round_trip(FailedWith(error)).error) == {}
 
 
 def test_a_digest_covers_the_attributes_of_an_exception() -> None:
     assert VALUES.digest(Odd(code=1, source=1)) != VALUES.digest(Odd(code=1, source=2))
     error = Odd(code=1, source=threading.Lock())
-    assert VALUES.strict_digest(error) == VALUES.strict_digest(again(error))
+    assert VALUES.strict_digest(error) == VALUES.strict_digest(round_trip(error))

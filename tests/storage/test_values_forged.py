@@ -166,8 +166,9 @@ def test_what_is_no_json_is_undecodable(text: str) -> None:
 
 def test_a_shared_object_is_a_key_only_if_its_hash_runs_no_code() -> None:
     assert VALUES.loads(VALUES.dumps({(close_all_accounts,): 1})) == {(close_all_accounts,): 1}
+    name = Name("a")
     with pytest.raises(Unencodable, match="cannot be part of a key"):
-        Values(shared={"name": (name := Name("a"))}).dumps({name})
+        Values(shared={"name": name}).dumps({name})
 
 
 def test_reading_loads_no_lazy_module(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -206,7 +207,7 @@ def genuine_values() -> list[object]:
 
 
 FORGERIES = forgeries(
-    [VALUES.dumps(each) for each in genuine_values()],
+    [VALUES.dumps(value) for value in genuine_values()],
     parts=[WIRE, CLOSE, ARMED, HUGE, {"$shared": "list"}, {"$shared": "dict"}],
     keys=["$shared", ".__class__", ".__dict__", ".lower", "=args", "!text", "?new", "~text"],
 )

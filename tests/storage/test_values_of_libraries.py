@@ -30,7 +30,7 @@ from effactor_interpreters.storage.values import Values, is_same_digest, shown
 VALUES = Values()
 
 
-def again(value: object, values: Values = VALUES) -> Any:
+def round_trip(value: object, values: Values = VALUES) -> Any:
     return values.loads(values.dumps(value))
 
 
@@ -129,14 +129,16 @@ class Unserializable(BaseModel, arbitrary_types_allowed=True):
     ids=lambda value: type(value).__name__,
 )
 def test_a_value_of_a_library_comes_back_equal(value: object) -> None:
-    assert again(value) == value
-    assert repr(again(value)) == repr(value)
-    assert VALUES.strict_digest(again(value)) == VALUES.strict_digest(value)
+    assert round_trip(value) == value
+    assert repr(round_trip(value)) == repr(value)
+    assert VALUES.strict_digest(round_trip(value)) == VALUES.strict_digest(value)
 
 
 def test_a_digest_covers_secrets_and_serialized_fields() -> None:
-    different = [pydantic.SecretStr("a"), pydantic.SecretStr("b")]
-    assert len({*map(VALUES.digest, [*different, *(Priced(price=Money(n)) for n in (1, 2))])}) == 4
+    secrets = [pydantic.SecretStr("a"), pydantic.SecretStr("b")]
+    models = [Priced(price=Money(1)), Priced(price=Money(2))]
+    digests = {VALUES.digest(value) for value in [*secrets, *models]}
+    assert len(digests) == 4
 
 
 @pytest.mark.parametrize("model", [Priced(price=Money(-5)), Unserializable(price=Money(5))])
@@ -170,10 +172,10 @@ def test_a_subclass_of_a_builtin_type_keeps_its_class_and_attributes(
     else:
         value = cls(str(plain) if base is UUID else plain)
     vars(value)["unit"] = "m"
-    back = again(value, Values())
-    assert type(back) is cls
-    assert back == plain
-    assert back.unit == "m"
+    restored = round_trip(value, Values())
+    assert type(restored) is cls
+    assert restored == plain
+    assert restored.unit == "m"
 
 
 REGISTERED = Values(conversions=Codec().with_(Money, encode=cents_of, decode=Money).conversions)
@@ -181,8 +183,8 @@ REGISTERED = Values(conversions=Codec().with_(Money, encode=cents_of, decode=Mon
 
 def test_a_registered_type_is_stored_wherever_it_is() -> None:
     value = [{Money(1): Unserializable(price=Money(2))}]
-    assert again(value, REGISTERED) == value
-    assert again(ValueError(Money(3)), REGISTERED).args == (Money(3),)
+    assert round_trip(value, REGISTERED) == value
+    assert round_trip(ValueError(Money(3)), REGISTERED).args == (Money(3),)
     assert shown(REGISTERED.dumps(value)) == "[{Money(1): Unserializable(price=Money(2))}]"
 
 
@@ -204,7 +206,7 @@ def test_a_type_that_is_no_longer_registered_is_undecodable() -> None:
 async def test_the_codec_of_a_system_teaches_its_stores() -> None:
     async with ActorSystem(codec=Codec().with_(Money, encode=cents_of, decode=Money)) as system:
         values = system._system.values.with_shared({})  # pyright: ignore[reportPrivateUsage]
-        assert again(Money(1), values) == Money(1)
+        assert round_trip(Money(1), values) == Money(1)
 
 
 class Currency(enum.Enum):
@@ -221,17 +223,15 @@ def release(library: str, default: object = None) -> Any:
         return dataclasses.make_dataclass("Books", fields)
     if library == "msgspec":
         return msgspec.defstruct("Books", fields)
-    body: dict[str, Any] = {
-        "__annotations__": {each[0]: each[1] for each in fields},
-        "__module__": __name__,
-    }
+    types = {name: annotation for name, annotation, *_default in fields}
+    body: dict[str, Any] = {"__annotations__": types, "__module__": __name__}
     if default is not None:
         body["currency"] = default
     if library == "attrs":
         return attrs.define(type("Books", (), body))
     if library == "pydantic":
         return type("Books", (BaseModel,), body)
-    names = [each[0] for each in fields]
+    names = list(types)
     return collections.namedtuple("Books", names, defaults=[default] * (len(names) - 1))  # noqa: PYI024  # pyright: ignore[reportUntypedNamedTuple]
 
 

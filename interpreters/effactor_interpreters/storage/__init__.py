@@ -5,7 +5,6 @@ only when a system has a store.
 
 * `values` encodes and decodes what is stored.
 * `store` is the interface for persistent actors. `database` (SQLite) and `postgres` implement it.
-* `sqlite_schema.sql` has the tables of a SQLite file, and so the schema of the journal.
-  `postgres_schema.sql` has those in Postgres.
+* The `.sql` files have the schemas: of the journal of durable runs, and of persistent actors.
 * `sqlite_files` opens SQLite files, and `forks` keeps a child from its parent's connections.
 """

@@ -22,13 +22,12 @@ import asyncio
 import re
 from contextlib import suppress
 from hashlib import sha256
-from importlib.resources import files
 from typing import TYPE_CHECKING, Final, Protocol
 
 from effactor._arguments import imported
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
-from effactor_interpreters.storage.store import PRUNED_AT_ONCE, stored_actor
+from effactor_interpreters.storage.store import PRUNED_AT_ONCE, read_schema, stored_actor
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.store import Row, StoredActor, StoredReply
@@ -44,11 +43,7 @@ _URL: Final = re.compile(
     r"(?:\?(?:[\w.]+=[^@#&=]*(?:&|\Z))*)?"  # options
 )
 
-_SCHEMA: Final = (
-    files("effactor_interpreters.storage")
-    .joinpath("postgres_schema.sql")
-    .read_text(encoding="utf-8")
-)
+_SCHEMA: Final = read_schema("postgres_actors_schema.sql")
 _LOAD: Final = """
 SELECT version, state, at, message, body
 FROM effactor_actors AS actors

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from importlib.resources import files
 from typing import Any, Final, NamedTuple, Protocol, TypeAlias
 
 Row: TypeAlias = Sequence[Any]
@@ -40,6 +41,11 @@ class StoredActor(NamedTuple):
     version: int
     state: str | None
     reply: StoredReply | None
+
+
+def read_schema(file_name: str) -> str:
+    """Return the text of one of the `.sql` files of this package."""
+    return files("effactor_interpreters.storage").joinpath(file_name).read_text(encoding="utf-8")
 
 
 def stored_actor(message_id: str, row: Row | None) -> StoredActor:

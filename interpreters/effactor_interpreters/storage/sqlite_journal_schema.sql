@@ -1,7 +1,5 @@
--- The tables of a SQLite store. They are a file format: see `_FORMAT` in database.py.
--- Times are seconds since 1970.
-
--- The journal of durable runs. durable/journal.py has the queries.
+-- The journal of durable runs in a SQLite file. durable/journal.py has the queries.
+-- It is a file format: see `_FORMAT` in database.py. Times are seconds since 1970.
 
 CREATE TABLE IF NOT EXISTS runs (
     id TEXT PRIMARY KEY,
@@ -31,9 +29,3 @@ CREATE TABLE IF NOT EXISTS inbox (
     n INTEGER PRIMARY KEY AUTOINCREMENT, run TEXT, at REAL, kind TEXT, key TEXT, body TEXT
 );
 CREATE INDEX IF NOT EXISTS inbox_of_run ON inbox (run);
-
--- Persistent actors. `StoredActor` and `StoredReply` in store.py explain the columns.
-
-CREATE TABLE IF NOT EXISTS actors (name TEXT PRIMARY KEY, version INTEGER, state TEXT);
-CREATE TABLE IF NOT EXISTS replies (name TEXT, id TEXT, at REAL, message TEXT, body TEXT,
-    PRIMARY KEY (name, id));
