@@ -163,7 +163,7 @@ def sides_of(where: str, sides: Iterable[Iterable[Where]], *, one_way: bool) -> 
     """Check the sides of a partition, and return them as text, such as `/a /b | *`."""
     groups: list[str] = []
     for side in sides:
-        if isinstance(side, ActorRef):
+        if isinstance(side, ActorRef):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(f"{where}: each side is a list of actors, as in [ref], got one actor")
         if isinstance(side, str) and side != "*":
             raise TypeError(

@@ -4,6 +4,6 @@ from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._app import App
 from effactor.stream_agents._streams import Event, StreamT
 from effactor.stream_agents._topics import AppTopic, Record
-from effactor.streams._event_time import hopping, tumbling
+from effactor.streams._windows import hopping, tumbling
 
 __all__ = ["App", "AppTopic", "Event", "Record", "StreamAgent", "StreamT", "hopping", "tumbling"]

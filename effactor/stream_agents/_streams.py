@@ -19,8 +19,9 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._timed_stores import UNKNOWN
 from effactor.streams._event_time import part_of
-from effactor.streams._sources import Wait
-from effactor.streams._stream import HANDLED, Map, Running, Stream, a_plain_function, unacknowledged
+from effactor.streams._sources import AwaitSource
+from effactor.streams._steps import Map
+from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
@@ -211,7 +212,7 @@ class StreamT(Stream[V_co]):
         def pull(_: None) -> Program[Any, Any, Any]:
             if not opened:
                 opened.append(self._open())
-            return Wait(self, opened[0].pull).map(given)
+            return AwaitSource(self, opened[0].pull).map(given)
 
         def given(found: Iterator[Any] | None) -> Iterator[Any] | None:
             nonlocal is_over

@@ -23,7 +23,8 @@ from effactor.programs._structure import a_function
 from effactor.stream_agents._handling import Changes, current
 from effactor.stream_agents._stores import NONE, Entry, TableStore, can_change, check_key_type
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
-from effactor.streams._event_time import LONGEST, Windows
+from effactor.streams._event_time import LONGEST
+from effactor.streams._windows import Windows
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import Key, topic
 

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._handling import Changes
     from effactor.stream_agents._intake import Intake
-    from effactor.streams._event_time import Windows
+    from effactor.streams._windows import Windows
     from effactor.topics._broker import Group
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.system.system import System

@@ -1,6 +1,7 @@
 """Streams: sequences of items over time, from many sources."""
 
-# First: the steps are streams, and `_stream` imports them at its end.
+# `_stream` must be imported first: the steps are subclasses of `Stream`, and `_stream` imports them
+# at its end.
 from effactor.streams._stream import Stream
 
 # isort: split

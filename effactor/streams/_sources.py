@@ -1,35 +1,30 @@
-"""Where streams begin and end: their sources, and the programs that consume all their items."""
+"""The sources of streams: `stream_of`, `received`, `replies` and `every`."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator
-from functools import partial, reduce
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, final, overload
+from typing import TYPE_CHECKING, Any, Protocol, final, overload
 
 from returns.maybe import Maybe, Some
 from typing_extensions import override
 
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef
-from effactor.coordination._queue import Queue
 from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call
 from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Composite, Program, Pure
+from effactor.programs._program import Program, Pure
 from effactor.programs._replies import CREDITS, free_ask_stream
-from effactor.programs._sending import free_tell
-from effactor.programs._structure import is_program, slotted
-from effactor.programs._typevars import A, A_co, E, E_co, F_co, M
+from effactor.programs._structure import slotted
+from effactor.programs._typevars import A, E, M
 from effactor.streams._concurrent import Throttle
-from effactor.streams._stream import Running, Stream, unacknowledged
-from effactor.topics._operations import free_publish
+from effactor.streams._stream import Acknowledge, Chunk, Running, Stream, unacknowledged
 from effactor.topics._topic import Subscription, Topic, subscription_of
 
 if TYPE_CHECKING:
     from effactor.actors._message import Query
+    from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
     from effactor.programs._replies import Replies as Handle
@@ -98,29 +93,30 @@ def every(seconds: float) -> Stream[int]:
     return Every(number("every", "seconds", seconds, above=True))
 
 
-# ------------------------------------------------------------------ what interpreters open
+# ------------------------------------------------------------------ sources that interpreters open
 
 
 class Opened(Protocol):
     """An opened `Source`, for one run. `Running` explains `pull` and `taken`."""
 
-    def pull(self) -> Iterator[Any] | Awaitable[Iterator[Any] | None] | None: ...
+    def pull(self) -> Chunk | Awaitable[Chunk | None] | None: ...
 
     def leave(self) -> Awaitable[None] | None: ...
 
-    def taken(self) -> Callable[[], object]: ...
+    def taken(self) -> Acknowledge: ...
 
 
 @final
-class Known:
+class KnownItems:
     """An opened source whose items are known, for interpreters without I/O."""
 
-    def __init__(self, items: Iterable[Any]) -> None:
-        self._items: Iterator[Any] | None = iter(items)
+    def __init__(self, items: Iterable[object]) -> None:
+        self._items: Chunk | None = iter(items)
 
-    def pull(self) -> Iterator[Any] | None:
+    def pull(self) -> Chunk | None:
         """Return all items, then None."""
-        items, self._items = self._items, None
+        items = self._items
+        self._items = None
         return items
 
     def leave(self) -> None:
@@ -146,17 +142,23 @@ class Source(Stream[A]):
             nonlocal opened
             if opened is None:
                 opened = yield from Open(self)
-            items: Iterator[A] | None = yield from Wait(self, opened.pull)
+            items: Iterator[A] | None = yield from AwaitSource(self, opened.pull)
             return items
 
         def close(_: None) -> Program[None, Any, Any]:
-            return Pure(None) if opened is None else Wait(self, opened.leave)
+            if opened is None:
+                return Pure(None)
+            return AwaitSource(self, opened.leave)
 
-        def taken() -> Callable[[], object]:
-            return unacknowledged() if opened is None else opened.taken()
+        def taken() -> Acknowledge:
+            if opened is None:
+                return unacknowledged()
+            return opened.taken()
 
-        is_group = isinstance(self.origin, Subscription) and self.origin.group is not None
-        return Running(pull(), Pure(None).bind(close), taken if is_group else unacknowledged)
+        run = Running(pull(), Pure(None).bind(close))
+        if isinstance(self.origin, Subscription) and self.origin.group is not None:
+            return run._replace(taken=taken)
+        return run
 
     @override
     def describe(self) -> str:
@@ -179,18 +181,18 @@ class Open(InternalOperation[Opened]):
 
 @final
 @slotted
-class Wait(InternalOperation[Any]):
-    """Call a function of what is opened, and wait for its result."""
+class AwaitSource(InternalOperation[Any]):
+    """Call a method of an opened source, and wait for its result."""
 
     stream: Stream[Any, Any, Any]
-    function: Callable[[], Any]
+    function: Callable[[], object]
 
     @override
     def describe(self) -> str:
         return f"wait for {self.stream.describe()}"
 
 
-# ------------------------------------------------------------------ what programs do alone
+# ------------------------------------------------------------------ sources made of programs
 
 
 @final
@@ -221,8 +223,10 @@ class Replies(Stream[A]):
         return f"replies: {shown(self.ask, 60)}"
 
 
-def _one_item(reply: Maybe[Any]) -> Iterator[Any] | None:
-    return iter((reply.unwrap(),)) if isinstance(reply, Some) else None
+def _one_item(reply: Maybe[A]) -> Iterator[A] | None:
+    if isinstance(reply, Some):
+        return iter((reply.unwrap(),))
+    return None
 
 
 @final
@@ -239,111 +243,3 @@ class Every(Stream[int]):
     @override
     def describe(self) -> str:
         return f"every {self.seconds:g} s"
-
-
-Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[Any] | None]
-"""A topic, an actor, a queue, or a function."""
-
-
-def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
-    """Return what makes the program that sends an item."""
-    if isinstance(sink, Topic):
-        return partial(free_publish, sink)
-    if isinstance(sink, ActorRef):
-        return partial(free_tell, sink)
-    if isinstance(sink, Queue):
-        return sink.put
-    check_type("to", "sink", sink, Callable, "a Topic, an ActorRef, a Queue or a function")
-    return partial(free_call, sink)
-
-
-@slotted
-class End(Composite[A_co, E_co, F_co]):
-    """Consume all items of a stream, and always close its sources."""
-
-    stream: Stream[Any, Any, Any]
-
-    @override
-    def expand(self) -> Program[A_co, E_co, F_co]:
-        run = self.stream.begin()
-        return self.taking(run).ensure(run.close)
-
-    def taking(self, run: Running) -> Program[Any, Any, Any]:
-        """Return the program that consumes the items."""
-        raise NotImplementedError
-
-
-@final
-@slotted
-class Fold(End[A_co, E_co, F_co]):
-    """Combine all items into one result."""
-
-    function: Callable[[Any, Any], Any]
-    initial: Any
-
-    @override
-    @program
-    def taking(self, run: Running) -> Do[Any, Any, Any]:
-        result = self.initial
-        while (items := (yield from run.pull)) is not None:
-            result = reduce(self.function, items, result)
-            run.taken()()
-        return result
-
-
-@final
-class ToList(End[A_co, E_co, F_co]):
-    """Return all items in a list."""
-
-    __slots__ = ()
-
-    @override
-    @program
-    def taking(self, run: Running) -> Do[list[Any], Any, Any]:
-        found: list[Any] = []
-        while (items := (yield from run.pull)) is not None:
-            found += items
-            run.taken()()
-        return found
-
-
-@final
-@slotted
-class ForEach(End[A_co, E_co, F_co]):
-    """Run a program for each item."""
-
-    function: Callable[[Any], Program[Any, Any, Any]]
-
-    @override
-    def taking(self, run: Running) -> Program[int, Any, Any]:
-        return _run_each(self.function, run)
-
-
-@final
-@slotted
-class SendTo(End[A_co, E_co, F_co]):
-    """Send each item to a sink."""
-
-    sink: Any
-
-    @override
-    def taking(self, run: Running) -> Program[int, Any, Any]:
-        return _run_each(sending(self.sink), run)
-
-
-@program
-def _run_each(function: Callable[[Any], Any], run: Running) -> Do[int, Any, Any]:
-    number = 0
-    while (items := (yield from run.pull)) is not None:
-        for item in items:
-            made = function(item)
-            if not is_program(made):
-                raise TypeError(
-                    f"for_each: the result of function must be a Program, got {quoted(made)}; "
-                    "for a plain function write to(function)"
-                )
-            yield from made
-            run.taken()()
-            number += 1
-        run.taken()()  # items at the end may have been left out
-    return number

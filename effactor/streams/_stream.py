@@ -9,41 +9,56 @@ from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
-from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeAlias
 
 from typing_extensions import override
 
 from effactor._arguments import check_plain, check_type, count, number
-from effactor.programs._do import Do, program
-from effactor.programs._names import name_of_function
-from effactor.programs._program import Program, Pure
-from effactor.programs._structure import FunctionValue, a_function, slotted
+from effactor.programs._program import Program
+from effactor.programs._structure import FunctionValue, a_function
 from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterator
+    from collections.abc import AsyncIterator
 
     from effactor.programs._program import Program
-    from effactor.streams._sources import Sink
+    from effactor.streams._sinks import Sink
 
 
 AT_ONCE: Final = 1000
 """The maximum number of items that a source returns before other programs run."""
 
 
-def _nothing() -> None:
-    """Acknowledge nothing."""
+Chunk: TypeAlias = Iterator[Any]
+"""The items that one pull returns. `Stream` has their type; the steps do not need it."""
+
+Acknowledge: TypeAlias = Callable[[], object]
+"""A function that acknowledges some messages of consumer groups."""
 
 
-def unacknowledged() -> Callable[[], object]:
-    """Take the place of `Running.taken` where no source wants to know what has been handled."""
-    return _nothing
+def _acknowledge_nothing() -> None:
+    pass
+
+
+def unacknowledged() -> Acknowledge:
+    """Serve as `Running.taken` of a stream whose sources need no acknowledgements."""
+    return _acknowledge_nothing
+
+
+def acknowledging_all(functions: list[Acknowledge]) -> Acknowledge:
+    """Combine the functions that acknowledge the messages of several sources."""
+
+    def acknowledge_all() -> None:
+        for acknowledge in functions:
+            acknowledge()
+
+    return acknowledge_all
 
 
 def no_event() -> object:
-    """Take the place of `Running.event` where no item is made of an agent's event."""
+    """Serve as `Running.event` of a stream whose items do not come from a stream agent's events."""
     return 0
 
 
@@ -51,30 +66,42 @@ class Running(NamedTuple):
     """One run of a stream.
 
     Attributes:
-        pull: Returns an iterator of the next items; None at the end, as often as it is run then.
-            The iterator may be empty. It takes items from the sources when it is asked for them,
-            and must be exhausted before the next pull.
-        close: Leaves the sources, at whatever point. A second time it does nothing.
+        pull: Returns an iterator of the next items. At the end it returns None, also if it is run
+            again. The iterator may be empty. It takes items from the sources when it is asked for
+            them, and must be exhausted before the next pull.
+        close: Leaves the sources, at any point. A second time it does nothing.
         taken: Returns a function, to be called once all items that have been taken so far are
             handled. It acknowledges the messages of consumer groups.
-        event: Returns the agent's event of which the last item was made, for `HANDLED`; 0 if that
-            is none, or several together; None if its app stops.
+        event: Returns the stream agent's event from which the last item was made, for `HANDLED`.
+            It returns 0 if the item comes from no event or from several, and None if the agent's
+            app is stopping.
     """
 
-    pull: Program[Iterator[Any] | None, Any, Any]
+    pull: Program[Chunk | None, Any, Any]
     close: Program[None, Any, Any]
-    taken: Callable[[], Callable[[], object]] = unacknowledged
+    taken: Callable[[], Acknowledge] = unacknowledged
     event: Callable[[], object] = no_event
 
-    def of(self, *runs: Running) -> Running:
-        """Return this run, which combines others, without what none of these has."""
-        taken = self.taken if any(r.taken is not unacknowledged for r in runs) else unacknowledged
-        event = self.event if any(r.event is not no_event for r in runs) else no_event
-        return self._replace(taken=taken, event=event)
+    def acknowledge(self) -> None:
+        """Acknowledge all items that have been taken so far."""
+        acknowledge_taken = self.taken()
+        acknowledge_taken()
+
+    def simplified_for(self, *sources: Running) -> Running:
+        """Return this run with the default `taken` and `event`, where all its sources have them.
+
+        Later steps compare these functions with the defaults, to see what a stream needs.
+        """
+        run = self
+        if all(source.taken is unacknowledged for source in sources):
+            run = run._replace(taken=unacknowledged)
+        if all(source.event is no_event for source in sources):
+            run = run._replace(event=no_event)
+        return run
 
 
 HANDLED: Final[ContextVar[Any]] = ContextVar("HANDLED", default=None)
-"""The latest event of a stream agent that this task has got: a `Handling`, or None."""
+"""The latest event of a stream agent that this task has received: a `Handling`, or None."""
 
 
 class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
@@ -175,7 +202,9 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 
     def __and__(self, other: Stream[B, E2, F2]) -> Both[A_co, B, E_co | E2, F_co | F2]:
         """Merge two streams. The result also has the method `join`."""
-        return Both(self, other) if isinstance(other, Stream) else NotImplemented  # pyright: ignore[reportUnnecessaryIsInstance]
+        if not isinstance(other, Stream):  # pyright: ignore[reportUnnecessaryIsInstance]
+            return NotImplemented
+        return Both(self, other)
 
     # ------------------------------------------------------------ ends
 
@@ -219,7 +248,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Returns:
             A program that returns the number of items.
         """
-        sending(sink)
+        sending(sink)  # raises for a wrong sink now, and not when the program runs
         return SendTo(self, sink)
 
     def __aiter__(self: Stream[A, E2]) -> AsyncIterator[A]:
@@ -244,7 +273,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         raise NotImplementedError
 
 
-def a_plain_function(where: str, argument: str, value: Any, result: str) -> None:
+def a_plain_function(where: str, argument: str, value: object, result: str) -> None:
     """Check that *value* is a plain function, not a coroutine function."""
     a_function(where, argument, value, result)
     check_plain(where, argument, value, "; write traverse(lambda item: free_call(function, item))")
@@ -255,179 +284,8 @@ def a_stream(where: str, argument: str, given: object) -> None:
     check_type(where, argument, given, Stream, "a Stream", "; write stream_of(...)")
 
 
-@slotted
-class After(Stream[A_co, E_co, F_co]):
-    """A stream that processes the items of another stream."""
-
-    source: Stream[Any, Any, Any]
-
-    @override
-    def describe(self) -> str:
-        return f"{self.source.describe()}, {self.step()}"
-
-    def step(self) -> str:
-        """Describe the step in a few words."""
-        raise NotImplementedError
-
-
-@slotted
-class Applying(After[A_co, E_co, F_co]):
-    """A step that calls a function with each item."""
-
-    function: Callable[..., Any]
-
-    @override
-    def step(self) -> str:
-        name = type(self).__name__.lower().replace("flatmap", "flat_map")
-        return f"{name} {name_of_function(self.function)}"
-
-
-@final
-class Map(Applying[A_co, E_co, F_co]):
-    """Apply a function to each item."""
-
-    __slots__ = ()
-
-    @override
-    def begin(self) -> Running:
-        function = self.function
-        # No `map`: that would take a StopIteration of the function for the end.
-        return _changing(self.source.begin(), lambda items: (function(item) for item in items))
-
-
-@final
-class Filter(Applying[A_co, E_co, F_co]):
-    """Keep only some items."""
-
-    __slots__ = ()
-
-    @override
-    def begin(self) -> Running:
-        keeps = self.function
-        return _changing(self.source.begin(), lambda items: (i for i in items if keeps(i)))
-
-
-@final
-@slotted
-class Scan(Applying[A_co, E_co, F_co]):
-    """Return each result of a fold."""
-
-    initial: Any
-
-    @override
-    def begin(self) -> Running:
-        last = self.initial
-
-        def scanned(items: Iterator[Any]) -> Iterator[Any]:
-            nonlocal last
-            for item in items:
-                last = self.function(last, item)
-                yield last
-
-        return _changing(self.source.begin(), scanned)
-
-
-@final
-@slotted
-class Take(After[A_co, E_co, F_co]):
-    """Return the first items only."""
-
-    number: int
-
-    @override
-    def step(self) -> str:
-        return f"take {self.number}"
-
-    @override
-    def begin(self) -> Running:
-        run, left = self.source.begin(), self.number
-
-        def taken(items: Iterator[Any]) -> Iterator[Any]:
-            nonlocal left
-            for item in islice(items, left):
-                left -= 1
-                yield item
-
-        first = _changing(run, taken).pull
-        # What is still to be acknowledged keeps a source open until the end of the stream.
-        last = run.close if run.taken is unacknowledged else Pure(None)
-        return run._replace(pull=Pure(None).bind(lambda _: first if left else last))
-
-
-def _changing(run: Running, change: Callable[[Iterator[Any]], Iterator[Any]]) -> Running:
-    """Change the iterators of a run."""
-    return run._replace(pull=run.pull.map(lambda items: None if items is None else change(items)))
-
-
-def one_by_one(run: Running) -> Program[tuple[Any, ...] | None, Any, Any]:
-    """Make a program that takes the next item of a run, each time that it is run.
-
-    It returns the item in a tuple, None at the end, and an empty tuple if a pull has brought none:
-    then all before it can be acknowledged before a longer wait.
-    """
-    items: Iterator[Any] = iter(())
-
-    @program
-    def take() -> Do[tuple[Any, ...] | None, Any, Any]:
-        nonlocal items
-        for item in items:
-            return (item,)
-        more = yield from run.pull
-        if more is None:
-            return None
-        items = more
-        return tuple(islice(items, 1))
-
-    return take()
-
-
-@final
-class FlatMap(Applying[A_co, E_co, F_co]):
-    """Return the items of a stream for each item."""
-
-    __slots__ = ()
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        take = one_by_one(run)
-        inner: Running | None = None  # the run of the stream of the last item
-        before = run.taken()  # acknowledges the items before that one
-
-        @program
-        def pull() -> Do[Iterator[Any] | None, Any, Any]:
-            nonlocal before, inner
-            current = inner
-            if current is None:
-                before = run.taken()
-                found = yield from take
-                if not found:
-                    return None if found is None else iter(())
-                made: Stream[Any, Any, Any] = self.function(*found)
-                a_stream("flat_map", "the result of function", made)
-                current = inner = made.begin()
-            items: Iterator[Any] | None = yield from current.pull
-            if items is not None:
-                return items
-            yield from current.close
-            inner = None
-            return iter(())
-
-        @program
-        def close() -> Do[None, Any, Any]:
-            closing: Program[Any, Any, Any] = Pure(None) if inner is None else inner.close
-            yield from closing.ensure(run.close)
-
-        def taken() -> Callable[[], object]:
-            if inner is None:
-                return run.taken()
-            outer, own = before, inner.taken()
-            return lambda: (outer(), own())
-
-        return Running(pull(), close(), taken, run.event)
-
-
 # At the end, because these modules need `Stream`.
 from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
-from effactor.streams._event_time import Both  # noqa: E402
-from effactor.streams._sources import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
+from effactor.streams._join import Both  # noqa: E402
+from effactor.streams._sinks import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
+from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402

@@ -8,7 +8,7 @@ from typing import Any, Final, Literal
 
 from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line
-from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._names import shown
 from effactor.programs._operation import Operation
 
@@ -159,7 +159,8 @@ def seconds(value: object) -> str:
     return f"{value:g} s" if isinstance(value, int | float) else shown(value)
 
 
-def _ending(outcome: Any) -> str:
+def _ending(outcome: Exit[object, object] | None) -> str:
+    # Users can create records with any subject, hence the last case.
     match outcome:
         case Succeeded():
             return f"returns {shown(outcome.value)}"
@@ -171,5 +172,5 @@ def _ending(outcome: Any) -> str:
             return "is interrupted"
         case None:
             return "ends"
-        case _:
+        case _:  # pyright: ignore[reportUnnecessaryComparison]
             return f"ends with {shown(outcome)}"

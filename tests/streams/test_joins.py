@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from worlds import Simulated, in_one_of_each
 
 from effactor.streams import every, received, stream_of
-from effactor.streams._event_time import Pairs
+from effactor.streams._join import Pairs
 from effactor.topics import topic
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from worlds import World
 
     from effactor import ActorSystem
-    from effactor.streams._event_time import How
+    from effactor.streams._join import How
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -37,7 +37,8 @@ def plain_loop(
     left: Iterable[Item], right: Iterable[Item], within: float, how: How
 ) -> Counter[tuple[Item | None, Item | None]]:
     """Join by a loop over the whole history."""
-    left, right = list(left), list(right)
+    left = list(left)
+    right = list(right)
     pairs: list[tuple[Any, Any]] = [
         (a, b)
         for a in left
@@ -65,7 +66,9 @@ def test_a_join_returns_the_pairs_of_a_loop_over_all_items_that_are_not_late(
     in_time: tuple[list[Item], list[Item]] = [], []
     latest = 0
     for number, (key, seconds) in enumerate(arriving):
-        side, item, time = sides[number], Item(key, seconds, number), timedelta(seconds=seconds)
+        side = sides[number]
+        item = Item(key, seconds, number)
+        time = timedelta(seconds=seconds)
         assert pairs.is_late(EPOCH + time) is (seconds < latest - late)
         if seconds >= latest - late:
             found += pairs.add(side, key, EPOCH + time, item)
@@ -106,14 +109,15 @@ def test_one_stream_may_be_far_ahead_of_the_other(world: World) -> None:
     """Its items wait until the other one has come as far, so none of them is late."""
 
     async def body(system: ActorSystem) -> Any:
-        quick, slow = range(3000), slowly(range(0, 3000, 100), 0.01)
+        quick = range(3000)
+        slow = slowly(range(0, 3000, 100), 0.01)
         sources = [stream_of(each).map(lambda number: Item("a", number)) for each in (quick, slow)]
         joined = (sources[0] & sources[1]).join("key", within=0, time="time")
         return await system.run_free(joined.to_list()), len(system.dead_letters)
 
-    pairs, letters = world.run(body)
+    pairs, dead_letters = world.run(body)
     assert pairs == [(Item("a", number),) * 2 for number in range(0, 3000, 100)]
-    assert letters == 0
+    assert dead_letters == 0
 
 
 async def test_a_stream_without_items_does_not_hold_up_the_other_one(system: ActorSystem) -> None:
@@ -130,13 +134,12 @@ async def test_a_stream_without_items_does_not_hold_up_the_other_one(system: Act
 async def test_an_item_that_comes_too_late_is_a_dead_letter(system: ActorSystem) -> None:
     old = Item("a", 6, 1)
 
-    a, b = stream_of([Item("a", 10), Item("a", 7), old]), stream_of([Item("a", 8)])
+    a = stream_of([Item("a", 10), Item("a", 7), old])
+    b = stream_of([Item("a", 8)])
     joined = (a & b).join("key", within=5, time="time", late=3)
     pairs = await system.run_free(joined.to_list())
-    assert (len(pairs), [(each.target, each.message) for each in system.dead_letters]) == (
-        2,
-        [("join", old)],
-    )
+    assert len(pairs) == 2
+    assert [(each.target, each.message) for each in system.dead_letters] == [("join", old)]
 
 
 def third(number: int) -> str:
@@ -157,8 +160,10 @@ def test_an_item_without_partner_comes_as_soon_as_its_time_is_over() -> None:
     """Although no other item comes. Only simulated, for the same reason."""
 
     async def body(system: ActorSystem) -> Any:
-        some, none = stream_of(slowly([1, 2, 3], 10)), received(topic("quiet", int))
-        begun, seen = asyncio.get_running_loop().time(), list[Any]()
+        some = stream_of(slowly([1, 2, 3], 10))
+        none = received(topic("quiet", int))
+        begun = asyncio.get_running_loop().time()
+        seen = list[Any]()
         async for pair in system.items((some & none).join(str, within=25, how="left").take(3)):
             seen.append((pair, round(asyncio.get_running_loop().time() - begun)))
         return seen

@@ -1,4 +1,4 @@
-"""Sources are left at once, and their finalisers run once, however a stream ends."""
+"""Sources are left at once, and their finalizers run once, however a stream ends."""
 
 from __future__ import annotations
 
@@ -114,7 +114,8 @@ async def test_a_failure_of_one_source_leaves_the_others(system: ActorSystem) ->
 
     with pytest.raises(ZeroDivisionError):
         await system.run_free((broken & stream_of(other)).to_list())
-    assert (other.opened, other.closed) == (1, 1)
+    assert other.opened == 1
+    assert other.closed == 1
 
 
 async def wild(sim: Simulation) -> None:
@@ -139,7 +140,7 @@ def test_no_order_of_events_loses_an_item_or_leaves_a_source_open() -> None:
     assert verdict.ok, verdict
 
 
-async def test_take_leaves_its_sources_while_others_go_on(system: ActorSystem) -> None:
+async def test_take_leaves_its_sources_while_others_continue(system: ActorSystem) -> None:
     sources = [Watched(range(1000), 1) for _ in range(2)]
     one, two = map(stream_of, sources)
 
@@ -152,7 +153,8 @@ async def test_take_leaves_its_sources_while_others_go_on(system: ActorSystem) -
 
 
 async def test_after_its_end_a_loop_has_no_more_items(system: ActorSystem) -> None:
-    ended, left = system.items(stream_of([1])), system.items(stream_of([1, 2]))
+    ended = system.items(stream_of([1]))
+    left = system.items(stream_of([1, 2]))
     assert [item async for item in ended] == [1]
     assert await anext(aiter(left)) == 1
     await left.aclose()
@@ -167,9 +169,10 @@ async def test_a_loop_ends_if_the_system_shuts_down_between_two_items(world: Wor
         finally:
             await asyncio.sleep(2)
 
-    system, seen = ActorSystem("other"), dict[int, asyncio.Task[None]]()
+    system = ActorSystem("other")
+    seen = dict[int, asyncio.Task[None]]()
     async for item in system.items(stream_of(slow())):
         seen[item] = asyncio.create_task(system.shutdown())
-        await asyncio.sleep(1)  # its finalisers still run
+        await asyncio.sleep(1)  # its finalizers still run
     await asyncio.gather(*seen.values())
     assert list(seen) == [1]

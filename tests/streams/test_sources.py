@@ -52,7 +52,8 @@ async def test_replies_of_an_actor_are_a_stream(system: ActorSystem) -> None:
     book = await system.spawn(Book, "book")
     both = replies(book, Read(3)) & replies(book, Read(2)).map(lambda page: page + 10)
     first = await system.run_free(replies(book, Read(9), ahead=1).take(2).to_list())
-    assert (first, sorted(await system.run_free(both.to_list()))) == ([0, 1], [0, 1, 2, 10, 11])
+    assert first == [0, 1]
+    assert sorted(await system.run_free(both.to_list())) == [0, 1, 2, 10, 11]
 
 
 async def test_messages_of_topics_are_a_stream_from_its_first_pull_on(system: ActorSystem) -> None:
@@ -67,7 +68,8 @@ async def test_messages_of_topics_are_a_stream_from_its_first_pull_on(system: Ac
 def test_numbers_come_at_regular_times_and_none_piles_up(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         clock = asyncio.get_running_loop().time
-        started, times = clock(), list[float]()
+        started = clock()
+        times = list[float]()
         async for number in system.items(every(2).take(6)):
             times.append(round(clock() - started))
             await asyncio.sleep(5 if number == 1 else 0)
@@ -83,7 +85,8 @@ async def test_the_events_of_an_agents_run_are_a_stream(system: ActorSystem) -> 
     left = AgentSystem(system).run(Doubling, 400)
     await system.run_free(stream_of(left).take(1).to_list())
     await asyncio.sleep(1)
-    assert (events, len(system.actors())) == (["task_started", "task_completed"], 0)
+    assert events == ["task_started", "task_completed"]
+    assert len(system.actors()) == 0
 
 
 def test_a_stream_in_a_handler_or_in_the_block_of_a_system_is_iterated_there(world: World) -> None:
@@ -137,7 +140,9 @@ def test_a_source_is_never_further_ahead_than_stated(
     world: World, step: str, read_ahead: int
 ) -> None:
     ahead, pipeline = AHEAD[step]
-    source, handled, most = Watched(range(40)), count(1), 0
+    source = Watched(range(40))
+    handled = count(1)
+    most = 0
 
     async def handle(_: object) -> None:
         nonlocal most
@@ -158,7 +163,8 @@ def test_a_source_is_never_further_ahead_than_stated(
 
 
 async def test_whoever_offers_to_a_full_channel_waits(system: ActorSystem) -> None:
-    channel, log = Channel[int](2), list[int]()
+    channel = Channel[int](2)
+    log = list[int]()
 
     async def offer() -> None:
         for number in range(6):
@@ -201,7 +207,8 @@ def test_a_full_channel_follows_its_rule(
 
 def test_a_channel_that_fails_gives_what_waits_and_then_raises(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        channel, found = Channel[int](9), list[int]()
+        channel = Channel[int](9)
+        found = list[int]()
         channel.offer_nowait(1)
         channel.fail(OSError("the line is dead"))
         with pytest.raises(OSError, match="the line is dead"):
@@ -233,7 +240,9 @@ def test_whoever_offers_learns_that_the_stream_was_left(world: World, leaves: st
 
 
 async def test_an_async_generator_runs_in_one_task_and_only_when_asked(system: ActorSystem) -> None:
-    tasks, given, clock = set[Any](), list[int](), asyncio.get_running_loop().time
+    tasks = set[Any]()
+    given = list[int]()
+    clock = asyncio.get_running_loop().time
 
     async def numbers() -> AsyncIterator[int]:
         async with asyncio.timeout(20):
@@ -252,7 +261,8 @@ async def test_an_async_generator_runs_in_one_task_and_only_when_asked(system: A
     with pytest.raises(TimeoutError):
         await system.run_free(stream_of(numbers()).map(check).to_list())
     assert 20 <= clock() - began < 21
-    assert (len(tasks), given[-1] > 50) == (1, True)
+    assert len(tasks) == 1
+    assert given[-1] > 50
 
 
 def test_whoever_waits_for_an_async_generator_can_be_cancelled_at_once(world: World) -> None:
@@ -278,7 +288,8 @@ def test_whoever_waits_for_an_async_generator_can_be_cancelled_at_once(world: Wo
 
 def test_an_async_generator_that_never_waits_needs_few_turns_of_the_loop() -> None:
     async def body(system: ActorSystem) -> Any:
-        loop, turns = asyncio.get_running_loop(), 0
+        loop = asyncio.get_running_loop()
+        turns = 0
 
         def turn() -> None:
             nonlocal turns

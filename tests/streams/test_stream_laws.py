@@ -151,7 +151,8 @@ def test_traverse_returns_the_results_in_order_unless_it_need_not(
 def test_a_list_is_passed_on_after_its_time(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         loop = asyncio.get_running_loop()
-        started, times = loop.time(), list[Any]()
+        started = loop.time()
+        times = list[Any]()
         slow = stream_of(Watched(range(7), 1)).batch(3, within=1.5)
         async for batch in system.items(slow):
             times.append((batch, round(loop.time() - started, 1)))
@@ -181,4 +182,5 @@ def test_traverse_runs_so_many_programs_at_once(world: World, *, ordered: bool) 
     found, seconds = world.run(body)
     assert sorted(found) == list(range(9))
     assert (found == sorted(found)) == ordered
-    assert (most, seconds) == (3, 9 if ordered else 7)
+    assert most == 3
+    assert seconds == (9 if ordered else 7)

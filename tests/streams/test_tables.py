@@ -19,7 +19,7 @@ from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, hopping, tumbling
 from effactor.stream_agents._handling import Changes, last_entries, origin_of
 from effactor.stream_agents._tables import Tables
-from effactor.streams._event_time import Both
+from effactor.streams._join import Both
 from effactor.topics import topic
 from effactor.topics._broker import Batch, Output
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -42,7 +42,7 @@ class Event(NamedTuple):
 
 
 def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str = "") -> Changes:
-    """Begin to handle an event, as an intake does."""
+    """Begin to handle an event, as a consumer does."""
     system = System.here("begin")
 
     def dead_letter(_batch: Any, _number: int, *letter: Any) -> None:
@@ -50,13 +50,13 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
 
     intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
     intake.topic = SimpleNamespace(topics=["events"], parts=[topic("events", object, partitions=9)])
-    member, batch = (
-        SimpleNamespace(dead_letter=dead_letter),
-        Batch("events", partition, 0, [], 0, 0),
-    )
+    member = SimpleNamespace(dead_letter=dead_letter)
+    batch = Batch("events", partition, 0, [], 0, 0)
     origin = origin_of(intake, "events")
     changes = Changes(event, system.world.now(), (member, batch, 0), source, origin)
-    changes.intake, changes.number, intake.handled = intake, 1, 0
+    changes.intake = intake
+    changes.number = 1
+    intake.handled = 0
     return changes
 
 
@@ -163,7 +163,9 @@ def test_tables_equal_a_recount_of_all_events(
         processes = [Process(), Process()]
         for process in processes:
             await process.tables.restore(system_of(system))
-        following, stored = [0, 0], [0, 0]  # the next event of each partition
+        # the next event of each partition
+        following = [0, 0]
+        stored = [0, 0]
         waiting: list[Output] = []
         refused: list[Output] = []
         rest = [(part, "handle", 0) for part in (0, 1) for _ in range(20)]
@@ -171,10 +173,14 @@ def test_tables_equal_a_recount_of_all_events(
             if what == "acknowledge":
                 acknowledge(waiting)
                 acknowledge(refused, is_stored=False)
-                waiting, refused, stored = [], [], following.copy()
+                waiting = []
+                refused = []
+                stored = following.copy()
             elif what == "lose":
                 acknowledge(refused, is_stored=False)
-                waiting, refused, following = [], waiting, stored.copy()
+                refused = waiting
+                waiting = []
+                following = stored.copy()
                 processes.reverse()
                 if number % 2:
                     processes[0].tables.close()
@@ -186,16 +192,17 @@ def test_tables_equal_a_recount_of_all_events(
                     changes.forget()
                 changes.count()
                 waiting += changes.outputs
-                following[part] += what == "handle"
+                if what == "handle":
+                    following[part] += 1
         restored = Process()
         await restored.tables.restore(system_of(system))
-        letters = {letter.message for letter in system.dead_letters}
-        return [process.values() for process in (*processes, restored)], letters
+        dead_letters = {letter.message for letter in system.dead_letters}
+        return [process.values() for process in (*processes, restored)], dead_letters
 
-    values, letters = run_with(world, body, encode=encode)
+    values, dead_letters = run_with(world, body, encode=encode)
     expected, late = recount(history)
     assert values == [expected] * 3
-    assert letters == late
+    assert dead_letters == late
 
 
 def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
@@ -208,7 +215,7 @@ def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
             process.sums["a"] = 1
         await process.handle(Event("a", 0))
         with pytest.raises(RuntimeError, match="only an agent that handles an event"):
-            process.sums["a"] += 1  # this task may go on after its event
+            process.sums["a"] += 1  # this task may continue after its event
         assert process.sums["a"] == 1
 
     run_with(world, body)
@@ -220,7 +227,9 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
         await process.tables.restore(system_of(system))
         await process.handle(Event("a", 0, 5))
         changes = begin(Event("a", 0), concurrency=3)
-        assert (process.sums["a"], process.lists["a"], process.lists["b"]) == (5, [5], [])
+        assert process.sums["a"] == 5
+        assert process.lists["a"] == [5]
+        assert process.lists["b"] == []
         with pytest.raises(RuntimeError, match="'sums': an agent with concurrency=3 can only read"):
             process.sums["a"] += 1
         save(changes)
@@ -236,12 +245,14 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
 
 def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        process, broker = Process(), system_of(system).topics.broker
+        process = Process()
+        broker = system_of(system).topics.broker
         await process.tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
         changes = begin(Event("a", 0))
-        assert (process.sums["c"], process.lists["c"]) == (0, [])
+        assert process.sums["c"] == 0
+        assert process.lists["c"] == []
         del process.sums["a"]
         assert "a" not in process.sums
         with pytest.raises(KeyError):
@@ -339,7 +350,8 @@ def test_two_processes_count_each_event_once_in_any_order() -> None:
 
     async def scenario(_: Simulation) -> None:
         broker = MemoryBroker()
-        (first, events, _), (second, _, sums) = process(broker), process(broker)
+        (first, events, _) = process(broker)
+        (second, _, sums) = process(broker)
         async with second:
             await first.start()
             for number in (1, 10, 100, 1000):
@@ -513,7 +525,7 @@ def test_an_expired_key_stays_gone_if_its_removal_is_refused() -> None:
             table[key] += 1
             changes.count()
             acknowledge(changes.outputs, is_stored=is_stored)
-            await asyncio.sleep(6 * is_stored)
+            await asyncio.sleep(6 if is_stored else 0)
         return dict(table)
 
     assert Simulated(0).run(body) == {"b": 1}

@@ -44,7 +44,8 @@ def test_tumbling_windows_leave_no_time_out_whatever_their_size(
 
 
 def test_a_window_closes_when_a_later_time_has_come_and_no_earlier() -> None:
-    windows, end = tumbling(60, late=10), EPOCH + timedelta(seconds=60)
+    windows = tumbling(60, late=10)
+    end = EPOCH + timedelta(seconds=60)
 
     assert windows.is_open(EPOCH, end + timedelta(seconds=9.999))
     assert not windows.is_open(EPOCH, end + timedelta(seconds=10))

@@ -246,8 +246,8 @@ class Requests:
             request.answer()
         elif kind is sources.Open and issubclass(class_of(operation.source.origin), Reversible):
             # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
-            request.answer(sources.Known(operation.source.origin))
-        elif kind is sources.Wait and _reads_known_items(operation):
+            request.answer(sources.KnownItems(operation.source.origin))
+        elif kind is sources.AwaitSource and _reads_known_items(operation):
             request.answer(operation.function())
         else:
             request.die(NoInterpreter(request.describe(), "a durable run", _INSTEAD))
@@ -382,4 +382,4 @@ def derived(seed: str, purpose: str) -> bytes:
 
 
 def _reads_known_items(wait: Any) -> bool:
-    return type(getattr(wait.function, "__self__", None)) is sources.Known
+    return type(getattr(wait.function, "__self__", None)) is sources.KnownItems

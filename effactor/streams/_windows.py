@@ -1,0 +1,110 @@
+"""Windows of event time: `tumbling` and `hopping`.
+
+The latest event time closes windows, not the system clock. So old events are in the same windows
+when they are processed again.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    final,
+)
+
+from effactor._arguments import number
+from effactor.streams._event_time import EPOCH, LONGEST, Field, part_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+_MAX_WINDOWS_PER_EVENT: Final = 1000
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Windows:
+    """Windows of event time, from `tumbling` or `hopping`. A window is identified by its start.
+
+    A window includes its start, but not its end. It closes when the event time is at least
+    *late* after its end. An event whose windows are all closed is a dead letter.
+
+    Attributes:
+        size: Length of a window.
+        step: Time from one start to the next, counted from 1970-01-01 in UTC.
+        late: How long a window stays open after its end.
+        time: Returns the time of an event; None for the time when it was received.
+        ahead: How far the time of an event may be after the present.
+    """
+
+    size: timedelta
+    step: timedelta
+    late: timedelta
+    time: Callable[[Any], Any] | None
+    ahead: timedelta
+
+    def starts(self, time: datetime) -> list[datetime]:
+        """List the windows that a time is in, the oldest first."""
+        since = time - EPOCH
+        first = (since - self.size) // self.step + 1
+        last = since // self.step
+        return [EPOCH + number * self.step for number in range(first, last + 1)]
+
+    def is_open(self, start: datetime, clock: datetime) -> bool:
+        """Return whether events may still change a window when the latest event time is *clock*."""
+        return clock < start + self.size + self.late
+
+    def oldest_open(self, clock: datetime) -> datetime:
+        """Return the start of the oldest window that is open at a time."""
+        last_closed = (clock - EPOCH - self.size - self.late) // self.step
+        return EPOCH + (last_closed + 1) * self.step
+
+
+def tumbling(
+    size: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
+) -> Windows:
+    """Create windows that do not overlap. The arguments are those of `hopping`."""
+    return _windows("tumbling", size, size, time, late, ahead)
+
+
+def hopping(
+    size: float, step: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
+) -> Windows:
+    """Create windows that overlap.
+
+    Args:
+        size: Length of a window, in seconds.
+        step: Seconds from the start of one window to that of the next: *size* / 1000 to *size*.
+        time: The time of an event: the name of a field, or a function of the event. It must be a
+            `datetime` with a time zone, or the seconds since 1970. None for the time when the event
+            was received.
+        late: Seconds that a window stays open after its end, in event time.
+        ahead: Seconds by which the time of an event may be after the present, or after the
+            latest time in the table if that is later. An event with a later time is a dead letter,
+            because it would close the windows of all others.
+
+    Raises:
+        ValueError: If a length is out of range.
+    """
+    return _windows("hopping", size, step, time, late, ahead)
+
+
+def _windows(
+    where: str, size: float, step: float, time: Field | None, late: float, ahead: float
+) -> Windows:
+    least = timedelta.resolution.total_seconds()
+    number(where, "size", size, least=least, most=LONGEST)
+    number(where, "step", step, least=max(least, size / _MAX_WINDOWS_PER_EVENT), most=size)
+    number(where, "late", late, most=LONGEST)
+    number(where, "ahead", ahead, most=LONGEST)
+    return Windows(
+        size=timedelta(seconds=size),
+        step=timedelta(seconds=step),
+        late=timedelta(seconds=late),
+        time=None if time is None else part_of(where, "time", time),
+        ahead=timedelta(seconds=ahead),
+    )
