@@ -11,20 +11,18 @@ from __future__ import annotations
 
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache, partial
 from itertools import chain, islice
 from types import BuiltinMethodType, MethodType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from effactor._declared import declared_fields
+from effactor._module_names import with_public_modules
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Mapping
-
-
-Redact: TypeAlias = "str | re.Pattern[str] | Callable[[str], str]"
+Redact: TypeAlias = str | re.Pattern[str] | Callable[[str], str]
 """A pattern of what to leave out, or a function that returns a text without it."""
 
 REDACTED: Final = "[redacted]"
@@ -275,7 +273,7 @@ def _guarded(write: Callable[..., str], value: Any, *more: int) -> str:
 def _other(value: Any, room: int, level: int) -> str:
     found = repr_fields(value)
     if found is None:
-        return without_addresses(_without_shared(repr(value)))
+        return with_public_modules(without_addresses(_without_shared(repr(value))))
     name = type(value).__qualname__
     room -= len(name)
     return f"{name}({_joined((f'{n}={_write(v, room, level)}' for n, v in found), room)})"

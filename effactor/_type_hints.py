@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import types
 import typing
 from collections.abc import Awaitable, Coroutine, Generator
@@ -10,6 +9,7 @@ from typing import Any, Final
 
 from typing_extensions import is_typeddict
 
+from effactor._module_names import with_public_modules
 from effactor.programs._do import Do
 from effactor.programs._program import Program
 
@@ -130,7 +130,7 @@ def named(kind: Any) -> str:
         return "None"
     if isinstance(kind, type) and not typing.get_args(kind):
         return kind.__name__
-    return str(kind).replace("typing.", "")
+    return with_public_modules(str(kind)).replace("typing.", "")
 
 
 def _plain(kind: Any) -> Any:
@@ -148,16 +148,3 @@ def _plain(kind: Any) -> Any:
 def _is_unknown(kind: Any) -> bool:
     unknown = (typing.TypeVar, typing.ForwardRef, str)
     return kind is Any or kind is object or isinstance(kind, unknown)
-
-
-def module_of(cls: type[Any]) -> str:
-    """Return the module by which other processes import a class, also one of the running script."""
-    if cls.__module__ != "__main__":
-        return cls.__module__
-    main = sys.modules["__main__"]
-    spec, file = getattr(main, "__spec__", None), getattr(main, "__file__", None)
-    if spec is not None:
-        return str(spec.name).removesuffix(".__main__")
-    if file is None:
-        return cls.__module__
-    return str(file).replace("\\", "/").rpartition("/")[2].removesuffix(".py")

@@ -14,9 +14,7 @@ from typing_extensions import override
 
 from effactor._lazy import public_names
 from effactor._quoting import quoted
-
-if TYPE_CHECKING:
-    from effactor.actors._envelope import Envelope
+from effactor.actors._envelope import Envelope
 
 __all__ = [
     "ActorEvent",

@@ -17,16 +17,14 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, final, 
 from effactor._arguments import check_type, count, seconds
 from effactor._lazy import public_names
 from effactor._quoting import quoted
+from effactor.actors._actor import Actor
+from effactor.actors._supervision import ShutdownMode, When
+from effactor.agents._run import AgentRun
 from effactor.agents._system import AgentSystem, RunOptions
+from effactor.agents._task import Assignment
 from effactor.flow._constructors import agent, at_least, pure
 from effactor.flow._flow import Flow, is_flow
 from effactor.programs._typevars import In, Out, R, T
-
-if TYPE_CHECKING:
-    from effactor.actors._actor import Actor
-    from effactor.actors._supervision import ShutdownMode, When
-    from effactor.agents._run import AgentRun
-    from effactor.agents._task import Assignment
 
 __all__ = ["Directed", "LayerOutput", "MoASystem", "moa_layer", "moa_tree"]
 
@@ -34,7 +32,7 @@ if not TYPE_CHECKING:
     __getattr__, __dir__ = public_names(__name__)
 
 
-Member: TypeAlias = "Callable[[], Actor[Any]] | Flow[Any, Any]"
+Member: TypeAlias = Callable[[], Actor[Any]] | Flow[Any, Any]
 """A proposer or aggregator: an agent class, or a flow, such as another mixture."""
 
 

@@ -2,32 +2,42 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, Protocol, overload
+from collections.abc import Callable, Coroutine, Iterable, Mapping
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Final,
+    Generic,
+    Literal,
+    Protocol,
+    TypeAlias,
+    overload,
+)
 
 from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import check_type
+from effactor._lazy import lazy_module
+from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._context import Orchestration, Scheduling
-from effactor.actors._spawn_options import DEFAULT, Props, props
-from effactor.actors._supervision import StopMode
+from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
+from effactor.actors._mailboxes import Mailbox
+from effactor.actors._message import Message, Query
+from effactor.actors._ref import ActorRef
+from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
+from effactor.actors._supervision import StopMode, StopPolicy, SupervisorStrategy
 from effactor.programs._operation import is_name
+from effactor.programs._program import Program
 from effactor.programs._typevars import A, E, In, M, Out, R
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable, Mapping
-
-    from effactor.actors._behavior import Behavior
-    from effactor.actors._context import AnAgent, Target
-    from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
-    from effactor.actors._mailboxes import Mailbox
-    from effactor.actors._message import Message, Query
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._supervision import StopPolicy, SupervisorStrategy
+    from effactor import topics
+    from effactor.actors._context import AnAgent
     from effactor.agents._task import Task, TaskResult
-    from effactor.programs._program import Program
-    from effactor.topics._topic import Subscription, Topic
+else:
+    topics = lazy_module("effactor.topics")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
@@ -434,7 +444,7 @@ class Actor(Generic[M_contra]):
             error: The exception that caused the restart, as for `on_pre_restart`.
         """
 
-    def subscriptions(self) -> Iterable[Topic[Any] | Subscription[Any]]:
+    def subscriptions(self) -> Iterable[topics.Topic[Any] | topics.Subscription[Any]]:
         """Return the topics to which this actor subscribes when it starts.
 
         The runtime calls it once, before `on_started`. A restart keeps the subscriptions. For one
@@ -489,6 +499,10 @@ class Actor(Generic[M_contra]):
         raise NotImplementedError(
             f"{type(self).__name__} has no load_state; define both save_state and load_state"
         )
+
+
+Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
+"""Who gets a message: an actor, or a new one of this class or factory."""
 
 
 def _check_persistent(cls: type[Actor[Any]]) -> None:

@@ -5,19 +5,18 @@ The runtime implements them. The names follow the context of the library everyth
 
 from __future__ import annotations
 
+from collections.abc import Coroutine, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 
 from typing_extensions import TypeVar, Unpack
 
+from effactor.actors._envelope import Asking, SendOptions, Streaming
+from effactor.actors._message import Message, Query
+from effactor.actors._ref import ActorRef, ReplyIterator
 from effactor.programs._typevars import In, M, Out, R, T
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._envelope import Asking, SendOptions, Streaming
-    from effactor.actors._message import Message, Query
-    from effactor.actors._ref import ActorRef, ReplyIterator
+    from effactor.actors._actor import Target
     from effactor.agents._events import StreamItem
     from effactor.agents._task import Assignment, Task, TaskResult
 
@@ -27,18 +26,19 @@ Out2 = TypeVar("Out2")
 R2 = TypeVar("R2")
 
 if TYPE_CHECKING:
-    # Who gets a message: an actor, or a new one of this class or factory.
-    Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
     AnAgent: TypeAlias = Target[Assignment[In, Out]]
 
-    # The keywords of the methods, for their overloads.
-    class AskingChild(Asking, total=False):
-        name: str | None
 
-    class AskingSeveral(Asking, total=False):
-        concurrency: int | None
+# The keywords of the methods, for their overloads.
+class AskingChild(Asking, total=False):
+    name: str | None
 
-    class StreamingChild(AskingChild, Streaming): ...
+
+class AskingSeveral(Asking, total=False):
+    concurrency: int | None
+
+
+class StreamingChild(AskingChild, Streaming): ...
 
 
 class Orchestration(Protocol):

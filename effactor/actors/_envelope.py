@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from inspect import iscoroutinefunction
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Literal, Never, NoReturn, Protocol, Self, TypedDict, final
@@ -12,14 +13,14 @@ from typing import TYPE_CHECKING, Any, Literal, Never, NoReturn, Protocol, Self,
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_plain, check_type, seconds
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._message import check_priority
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-    from datetime import datetime
-
-    from effactor.actors._ref import ActorRef
+    from effactor import actors
+else:
+    actors = lazy_module("effactor.actors")
 
 
 class CancellationToken:
@@ -177,7 +178,7 @@ class Envelope(Protocol):
         ...
 
     @property
-    def sender(self) -> ActorRef[Any] | None:
+    def sender(self) -> actors.ActorRef[Any] | None:
         """The sender, an actor or a run; None for other code."""
         ...
 
@@ -207,7 +208,7 @@ class Envelope(Protocol):
         ...
 
     @property
-    def actor_ref(self) -> ActorRef[Any]:
+    def actor_ref(self) -> actors.ActorRef[Any]:
         """The receiver."""
         ...
 
@@ -373,7 +374,7 @@ class Middleware:
         """
         return await next_fn(ctx, message)
 
-    async def on_started(self, ref: ActorRef[Any]) -> None:
+    async def on_started(self, ref: actors.ActorRef[Any]) -> None:
         """Run when an actor starts, before its own `on_started`.
 
         Args:
@@ -381,14 +382,14 @@ class Middleware:
                 that has already started.
         """
 
-    async def on_stopped(self, ref: ActorRef[Any]) -> None:
+    async def on_stopped(self, ref: actors.ActorRef[Any]) -> None:
         """Run when an actor stops, before its own `on_stopped`.
 
         Args:
             ref: The actor. Exceptions of this method are logged.
         """
 
-    async def on_restart(self, ref: ActorRef[Any], error: BaseException) -> None:
+    async def on_restart(self, ref: actors.ActorRef[Any], error: BaseException) -> None:
         """Run when an actor restarts, between the end of the old instance and the start of the new.
 
         Args:

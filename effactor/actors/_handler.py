@@ -11,24 +11,24 @@ import sys
 import types
 import typing
 from collections import ChainMap
-from collections.abc import AsyncIterable, Callable
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, Final, Never, Protocol, overload
 
 from typing_extensions import TypeVar
 
 from effactor._arguments import check_type
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._type_hints import answer_of, fits, named, unaliased
-from effactor.actors._message import Priority, check_priority, declared
+from effactor.actors._message import Priority, Request, check_priority, declared
+from effactor.programs._program import Program
 from effactor.programs._typevars import E, M, R, T
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Coroutine, Iterator, Mapping
-
-    from effactor.actors._message import Request
-    from effactor.programs._program import Program
-    from effactor.topics._topic import Topic
+    from effactor import topics
+else:
+    topics = lazy_module("effactor.topics")
 
 
 Fn = TypeVar("Fn", bound=Callable[..., Any])
@@ -55,7 +55,7 @@ class Mark:
     named: type[Any] | None = None
     when: Callable[..., Any] | None = None
     priority: int | None = None
-    topic: Topic[Any] | None = None
+    topic: topics.Topic[Any] | None = None
 
 
 class HandlerOf(Protocol[M, R, E]):
@@ -102,7 +102,10 @@ def handler(
 ) -> PlainHandlerOf[M]: ...
 @overload
 def handler(
-    *, topic: Topic[M], when: Callable[[Any, M], bool] | None = None, priority: int | None = None
+    *,
+    topic: topics.Topic[M],
+    when: Callable[[Any, M], bool] | None = None,
+    priority: int | None = None,
 ) -> PlainHandlerOf[M]: ...
 @overload
 def handler(function: Fn, /) -> Fn: ...
@@ -116,7 +119,7 @@ def handler(
     *,
     when: Callable[[Any, Any], bool] | None = None,
     priority: int | None = None,
-    topic: Topic[Any] | None = None,
+    topic: topics.Topic[Any] | None = None,
 ) -> Any:
     """Mark a method as the handler of a message type.
 
@@ -255,7 +258,7 @@ def _messages(where: str, cls: type[Any], function: Any, mark: Mark) -> dict[typ
     return found
 
 
-def topics_of(cls: type[Any]) -> tuple[Topic[Any], ...]:
+def topics_of(cls: type[Any]) -> tuple[topics.Topic[Any], ...]:
     """List the topics that the handlers of a class name, those of its bases first."""
     marks: dict[str, Mark] = {}
     for base in reversed(cls.__mro__):

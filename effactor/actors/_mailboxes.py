@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections import deque
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 from heapq import heappop, heappush
@@ -16,11 +17,13 @@ from typing import TYPE_CHECKING, Any, Literal, Never, Protocol, final, get_args
 from typing_extensions import override
 
 from effactor._arguments import check_choice, count, seconds
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable, Iterator
+    import asyncio
+else:
+    asyncio = lazy_module("asyncio")
 
 Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
 Order = Literal["fifo", "priority"]
@@ -68,7 +71,7 @@ class Inbox(ABC):
     """Whether messages wait at a server. Then all go there, also if the actor is idle."""
 
     @abstractmethod
-    def put(self, item: Queued) -> Queued | Full | Future[None] | None:
+    def put(self, item: Queued) -> Queued | Full | asyncio.Future[None] | None:
         """Add an item.
 
         Args:

@@ -13,18 +13,20 @@ import sys
 import types
 import typing
 from abc import abstractmethod
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self, final
 
 from typing_extensions import TypeVar
 
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._type_hints import arguments_of, unaliased
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._ref import ActorRef
+    from effactor import actors
+else:
+    actors = lazy_module("effactor.actors")
 
 R = TypeVar("R")
 E = TypeVar("E", default=Never)
@@ -191,5 +193,5 @@ class Terminated(Message[None]):
             base decisions on it.
     """
 
-    ref: ActorRef[Any]
+    ref: actors.ActorRef[Any]
     reason: str = ""

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, final
+from typing import Any, Generic, final
 
 from typing_extensions import override
 
 from effactor._arguments import count
 from effactor.actors._actor import Actor
-from effactor.actors._supervision import OneForOneStrategy, StopMode, StopPolicy, a_strategy
+from effactor.actors._supervision import (
+    OneForOneStrategy,
+    StopMode,
+    StopPolicy,
+    SupervisorStrategy,
+    a_strategy,
+)
 from effactor.programs._operation import check_spawn
 from effactor.programs._typevars import M
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._supervision import SupervisorStrategy
 
 
 class PoolFront(Actor[Any]):

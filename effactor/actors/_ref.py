@@ -25,6 +25,7 @@ Rejected:
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import suppress
 from functools import partial
 from types import MethodType
@@ -34,22 +35,24 @@ from zlib import crc32
 from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import count, waiting_time
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor.errors import UnboundRef
+from effactor.actors._envelope import Asking, SendOptions, Streaming
+from effactor.actors._message import Query
+from effactor.errors import AskFailed, UnboundRef
 from effactor.programs._operation import remote_address
+from effactor.programs._program import Program
 from effactor.programs._typevars import E, In, Out, R, T, T_co
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
-    from concurrent.futures import Future
+    from concurrent import futures
 
-    from effactor.actors._envelope import Asking, SendOptions, Streaming
-    from effactor.actors._message import Query
+    from effactor import programs
     from effactor.agents._events import StreamItem
     from effactor.agents._task import Assignment, Task, TaskResult
-    from effactor.errors import AskFailed
-    from effactor.programs._program import Program
-    from effactor.programs._replies import Replies
+else:
+    futures = lazy_module("concurrent.futures")
+    programs = lazy_module("effactor.programs")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
@@ -106,7 +109,7 @@ class Binding(Protocol):
 
     def ask_threadsafe(
         self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Future[Any]: ...
+    ) -> futures.Future[Any]: ...
 
     def stop(self, mode: HowToStop) -> Coroutine[Any, Any, None]: ...
 
@@ -311,12 +314,12 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def ask_threadsafe(
         self, message: Query[M_contra, R, Any], **how: Unpack[Asking]
-    ) -> Future[R]: ...
+    ) -> futures.Future[R]: ...
     @overload
-    def ask_threadsafe(self, message: M_contra, **how: Unpack[Asking]) -> Future[Any]: ...
+    def ask_threadsafe(self, message: M_contra, **how: Unpack[Asking]) -> futures.Future[Any]: ...
     def ask_threadsafe(
         self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
-    ) -> Future[Any]:
+    ) -> futures.Future[Any]:
         """Send a message from another thread: `ref.ask_threadsafe(message).result()`.
 
         Args:
@@ -385,7 +388,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         timeout: float | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
-    ) -> Program[Replies[Any, Any], AskFailed]:
+    ) -> Program[programs.Replies[Any, Any], AskFailed]:
         """Return `free_ask_stream(ref, message)`."""
         from effactor.programs._replies import free_ask_stream
 

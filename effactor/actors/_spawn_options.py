@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable  # noqa: TC003 - `SpawnOptions` is read at run time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, TypedDict, final
 

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, final
+from typing import Any, NamedTuple, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type
+from effactor._module_names import module_of
 from effactor._quoting import class_of, quoted
-from effactor._type_hints import module_of
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef, Unbound
-
-if TYPE_CHECKING:
-    from effactor.programs._typevars import M
+from effactor.programs._typevars import M
 
 ROOT = "/virtual/"
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import typing
 from asyncio import CancelledError
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, cast, final
+from typing import Any, ClassVar, Final, Generic, cast, final
 
 from typing_extensions import TypeVar, override
 
@@ -17,19 +18,14 @@ from effactor._quoting import quoted
 from effactor._type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.agents._events import CURRENT, Span, StreamResult, outlet_of
+from effactor.agents._events import CURRENT, Followed, Span, StreamResult, TaskEventType, outlet_of
 from effactor.agents._task import Assignment, Out, Task, TaskResult
 from effactor.errors import Failed
 from effactor.programs._environment import free_call
+from effactor.programs._program import Program
 from effactor.programs._retries import checked_schedule
 from effactor.programs._structure import is_program
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
-
-    from effactor.agents._events import Followed, TaskEventType
-    from effactor.programs._program import Program
-    from effactor.schedules._schedule import Schedule
+from effactor.schedules._schedule import Schedule
 
 
 @final

@@ -7,19 +7,17 @@ subscriber there are no spans and no events.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass
+from datetime import datetime
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
+from typing import Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
 
 from typing_extensions import Protocol, TypeVar
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-    from datetime import datetime
-
-    from effactor.agents._task import TaskResult
+from effactor.agents._task import TaskResult
 
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_choice, check_type, imported
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.errors import ModelFailed
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
-
+    from langchain_core import runnables
     from langchain_core.messages import BaseMessage
-    from langchain_core.runnables import Runnable
+else:
+    runnables = lazy_module("langchain_core.runnables")
 
 _AT_LIMIT: Final = "the response reached the limit of tokens", "allow more tokens"
 _FOR_TOOL: Final = "the model called a tool instead of replying", "for tools, use a PydanticAgent"
@@ -136,7 +138,7 @@ class LangChainModel:
             API key.
     """
 
-    runnable: Runnable[Any, Any] = field(repr=False)
+    runnable: runnables.Runnable[Any, Any] = field(repr=False)
     name: str = field(init=False)
 
     def __post_init__(self) -> None:

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from asyncio import CancelledError
+from collections.abc import AsyncIterable, AsyncIterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from typing_extensions import TypeVar, override
 
 from effactor._arguments import check_type, imported
+from effactor._lazy import lazy_module
 from effactor.agents._agent import AgentActor
 from effactor.agents._models import INCOMPLETE
 from effactor.errors import ModelFailed
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterable, AsyncIterator, Sequence
-
-    from pydantic_ai import AgentRunResult, UserContent
-    from pydantic_ai.agent import AbstractAgent
+    import pydantic_ai
+    from pydantic_ai import agent as pydantic_agent
+else:
+    pydantic_ai = lazy_module("pydantic_ai")
+    pydantic_agent = lazy_module("pydantic_ai.agent")
 
 In = TypeVar("In", default=str)
 Out = TypeVar("Out", default=str)
@@ -30,13 +33,15 @@ class PydanticAgent(AgentActor[In, Out]):
     at the end. Cancelling the task cancels the request to the model and the running tools.
     """
 
-    agent: AbstractAgent[Any, Out]
+    agent: pydantic_agent.AbstractAgent[Any, Out]
     """The agent of pydantic-ai, with its model, instructions, tools and type of output."""
 
     deps: Any = None
     """What its tools get as `ctx.deps`."""
 
-    def __init__(self, agent: AbstractAgent[Any, Out] | None = None, *, deps: Any = None) -> None:
+    def __init__(
+        self, agent: pydantic_agent.AbstractAgent[Any, Out] | None = None, *, deps: Any = None
+    ) -> None:
         """Create an agent.
 
         Args:
@@ -65,8 +70,8 @@ class PydanticAgent(AgentActor[In, Out]):
         return (await self.run(str(input))).output
 
     async def run(
-        self, prompt: str | Sequence[UserContent] | None, /, **options: Any
-    ) -> AgentRunResult[Out]:
+        self, prompt: str | Sequence[pydantic_ai.UserContent] | None, /, **options: Any
+    ) -> pydantic_ai.AgentRunResult[Out]:
         """Run the agent of pydantic-ai, and send its events to the subscribers of the task.
 
         Args:
@@ -88,7 +93,7 @@ class PydanticAgent(AgentActor[In, Out]):
         options = {"deps": self.deps, "infer_name": False, **options}
         options["capabilities"] = [*(options.get("capabilities") or ()), own]
         try:
-            result: AgentRunResult[Out] = await self.agent.run(prompt, **options)
+            result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
         except RunCancelled as error:
             if isinstance(error, TimeoutError):
                 raise

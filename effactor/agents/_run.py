@@ -6,6 +6,7 @@ import sys
 import warnings
 from asyncio import CancelledError
 from collections import deque
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass
 from math import inf
@@ -13,6 +14,8 @@ from typing import TYPE_CHECKING, Any, Generic
 
 from typing_extensions import override
 
+from effactor.actors._actor import Actor
+from effactor.actors._ref import HowToStop
 from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
@@ -26,14 +29,10 @@ from effactor_interpreters.runtime.streamed_replies.consumer import (
     ask_stream,
     on_its_thread,
 )
+from effactor_interpreters.runtime.system.system import System
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
 
 _END: Any = object()
 

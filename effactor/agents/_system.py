@@ -2,37 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Sequence
 from inspect import isawaitable
 from itertools import count
-from typing import TYPE_CHECKING, Any, Self, TypeAlias, TypedDict
+from typing import Any, Self, TypeAlias, TypedDict
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from typing_extensions import Unpack, override
 
 from effactor._arguments import check_type, seconds
 from effactor._arguments import count as a_count
-from effactor.agents._agent import AgentActor, check_agent
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef
+from effactor.actors._spawn_options import SpawnOptions
+from effactor.actors._supervision import ShutdownMode, When
+from effactor.agents._agent import AgentActor, AgentCard, check_agent
 from effactor.agents._run import AgentRun
-from effactor.agents._task import Task
-from effactor.flow._flow import a_flow, a_function
+from effactor.agents._task import Assignment, Task
+from effactor.flow._flow import Flow, a_flow, a_function
 from effactor.programs._operation import check_spawn
+from effactor.programs._program import Program
 from effactor.programs._typevars import In, M, Out
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import ActorRef
-    from effactor.actors._spawn_options import SpawnOptions
-    from effactor.actors._supervision import ShutdownMode, When
-    from effactor.agents._agent import AgentCard
-    from effactor.agents._task import Assignment
-    from effactor.flow._flow import Flow
-    from effactor.programs._program import Program
-
-
-Catalogue: TypeAlias = "list[tuple[ActorRef[Any], AgentCard]]"
+Catalogue: TypeAlias = list[tuple[ActorRef[Any], AgentCard]]
 """Living agents, each with its card."""
 
 

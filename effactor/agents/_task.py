@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Generic, Protocol, cast, final
@@ -10,9 +11,6 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.actors._message import PLAIN, TaskMessage
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 In_co = TypeVar("In_co", covariant=True)
 Out = TypeVar("Out")

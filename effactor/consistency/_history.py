@@ -9,15 +9,17 @@ precedes it. Times are only for reports, because virtual time may stand still.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Literal, overload
+from typing import Any, Literal, overload
 
 from returns.result import Success
 from typing_extensions import override
 
 from effactor._arguments import check_callable
 from effactor._quoting import class_of, quoted
-from effactor.actors._message import declared
+from effactor.actors._message import Query, declared
+from effactor.actors._ref import ActorRef
 from effactor.errors import (
     ActorStopped,
     AskFailed,
@@ -30,17 +32,10 @@ from effactor.programs._conversions import from_result
 from effactor.programs._do import Do, program
 from effactor.programs._environment import free_now
 from effactor.programs._lifecycle import free_self
+from effactor.programs._program import Program
 from effactor.programs._sending import free_ask
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A, E, F, M, R
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
-
-    from effactor.actors._message import Query
-    from effactor.actors._ref import ActorRef
-    from effactor.programs._program import Program
-
 
 Outcome = Literal["ok", "fail", "info"]
 

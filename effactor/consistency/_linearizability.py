@@ -6,22 +6,18 @@ end: Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent 
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final, cast, final
+from typing import Any, Final, cast, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, count
 from effactor._quoting import one_line, quoted
 from effactor.consistency._history import History, RecordedOperation
-from effactor.consistency._model import Model, check_hashable
+from effactor.consistency._model import Model, Partition, check_hashable
 from effactor.consistency._search import DeadEnd, OrderSearch, OrderSearchResult, Verdict
 from effactor.errors import Undecided
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Mapping, Sequence
-
-    from effactor.consistency._model import Partition
 
 
 def _operations_of(where: str, history: Iterable[RecordedOperation]) -> list[RecordedOperation]:

@@ -16,17 +16,13 @@ Three rules leave out branches without losing a verdict:
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from effactor._quoting import quoted
-from effactor.consistency._model import check_hashable
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator, Sequence
-
-    from effactor.consistency._history import RecordedOperation
-    from effactor.consistency._model import Model
+from effactor.consistency._history import RecordedOperation
+from effactor.consistency._model import Model, check_hashable
 
 Verdict = Literal["ok", "violated", "unknown"]
 

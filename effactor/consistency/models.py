@@ -6,14 +6,12 @@ is not checked.
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Never
+from typing import Any, Never
 
 from effactor._quoting import quoted
 from effactor.consistency._model import ANYTHING, IfTold, Model
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Mapping
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,7 +223,7 @@ def queue(
     return Model(tuple(initial), apply, name="queue")
 
 
-Items = frozenset[tuple["Hashable", "Hashable"]]
+Items = frozenset[tuple[Hashable, Hashable]]
 
 
 def key_value(initial: Mapping[Any, Hashable] | None = None) -> Model[Items]:

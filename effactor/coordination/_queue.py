@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import OrderedDict, deque
+from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
 from operator import not_
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, NamedTuple, final
+from typing import Any, ClassVar, Generic, Literal, NamedTuple, final
 
 from typing_extensions import override
 
@@ -23,9 +24,6 @@ from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 
 class Entry(NamedTuple):

@@ -20,7 +20,7 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
 
-Permission: TypeAlias = "bool | int | Where | Iterable[Where]"
+Permission: TypeAlias = bool | int | Where | Iterable[Where]
 """True for any actor, a maximum number of faults, or a list of actors."""
 
 # The kinds whose targets are not actors, and what their targets are, for errors.

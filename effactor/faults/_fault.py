@@ -6,15 +6,13 @@ unrelated messages change, but a time such as "after 0.5 seconds" may not.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, get_args
+from typing import Any, Final, Literal, TypeAlias, get_args
 
 from effactor._arguments import check_choice, count, number
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 Kind: TypeAlias = Literal[
     "crash",
@@ -34,7 +32,7 @@ Kind: TypeAlias = Literal[
     "refuse",
 ]
 Recorded: TypeAlias = Kind | Literal["heal"]
-Where: TypeAlias = "ActorRef[Any] | str"
+Where: TypeAlias = ActorRef[Any] | str
 Outcome: TypeAlias = Literal["error", "timeout", "maybe"]
 AnchorPlace: TypeAlias = Literal[
     "before event", "after event", "before effect", "after effect", "call", "time"

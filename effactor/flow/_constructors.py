@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 import inspect
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from copy import deepcopy
-from typing import TYPE_CHECKING, Any, overload
+from typing import Any, overload
 
 from typing_extensions import TypeVar
 
 import effactor.flow._nodes as nodes
 from effactor._arguments import count, seconds
 from effactor._quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.agents._agent import AgentActor, check_agent
+from effactor.agents._task import Assignment
 from effactor.flow._flow import Flow, a_flow, a_function
+from effactor.flow._nodes import Continue, Done
+from effactor.flow.quorum import QuorumResult
 from effactor.programs._operation import check_spawn
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
-
-    from effactor.actors._actor import Actor
-    from effactor.agents._task import Assignment
-    from effactor.flow._nodes import Continue, Done
-    from effactor.flow.quorum import QuorumResult
 
 I = TypeVar("I")  # noqa: E741 - for input
 O = TypeVar("O")  # noqa: E741 - for output

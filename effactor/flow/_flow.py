@@ -7,24 +7,18 @@ converts it to a program, which runs in every interpreter. Flows compose as arro
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final, Generic, overload
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
+from effactor.programs._program import Program
 from effactor.programs._retries import checked_schedule
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from typing_extensions import TypeIs
-
-    from effactor.programs._program import Program
-    from effactor.schedules._schedule import Schedule
+from effactor.schedules._schedule import Schedule
 
 I2 = TypeVar("I2")
 O2 = TypeVar("O2")

@@ -9,25 +9,20 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, Final, Literal, final, get_args
+from typing import Any, Final, Literal, final, get_args
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import quoted
-from effactor.actors._envelope import Middleware
+from effactor.actors._envelope import Middleware, MiddlewareContext, Next
+from effactor.actors._ref import ActorRef
 from effactor.errors import MessageDropped, Unhandled, is_one_of
 from effactor.programs._structure import a_function
 from effactor.schedules._schedule import Schedule
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import MiddlewareContext, Next
-    from effactor.actors._ref import ActorRef
-
 
 IDEMPOTENCY_KEY: Final = "idempotency-key"
 """The header that names what must happen once, as in HTTP APIs."""

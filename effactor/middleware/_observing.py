@@ -11,20 +11,17 @@ import logging
 import math
 from collections import Counter, OrderedDict, defaultdict
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
-from effactor.actors._envelope import Middleware
+from effactor.actors._envelope import Middleware, MiddlewareContext, Next
+from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.outcomes import is_declared
-
-if TYPE_CHECKING:
-    from effactor.actors._envelope import MiddlewareContext, Next
-    from effactor.actors._ref import ActorRef
 
 
 @final

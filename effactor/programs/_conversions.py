@@ -12,6 +12,7 @@ with `result_to_maybe` of `returns.converters`.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Generic, overload
 
 from returns.maybe import Maybe, Some
@@ -20,14 +21,15 @@ from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_type
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._program import Catch, Fail, Program, Pure
 from effactor.programs._typevars import E2, E3, E4, E5, F2, A, B, E, F
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from returns.io import IOResult
+    from returns import io as returns_io
+else:
+    returns_io = lazy_module("returns.io")
 
 
 def from_result(result: Result[A, E]) -> Program[A, E]:
@@ -64,7 +66,7 @@ def from_maybe(maybe: Maybe[A], error: Any = None) -> Program[A, Any]:
     return Fail(error)
 
 
-def from_io_result(io_result: IOResult[A, E]) -> Program[A, E]:
+def from_io_result(io_result: returns_io.IOResult[A, E]) -> Program[A, E]:
     """Convert an `IOResult` of `returns` to a program.
 
     An `IOResult` holds the result of I/O that has already happened. So the program returns this

@@ -7,7 +7,8 @@ list of strings. The third type parameter of `Program` lists the effects that st
 from __future__ import annotations
 
 import inspect
-from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, Self, overload
+from collections.abc import Callable
+from typing import Any, Generic, Never, Protocol, Self, overload
 
 from typing_extensions import TypeIs, TypeVar
 
@@ -16,10 +17,6 @@ from effactor._quoting import quoted
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 from effactor.programs._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 F_co = TypeVar("F_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
@@ -98,7 +95,7 @@ def perform(effect: object) -> Program[Any, Any, Any]:
     return Perform(effect)
 
 
-Table = tuple[tuple[type[Any], "Callable[[Any], Any]"], ...]
+Table = tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 
 
 class Shared(structure.FunctionValue):

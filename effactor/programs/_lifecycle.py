@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Literal, final
 
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor.actors._spawn_options import DEFAULT, props
+from effactor.actors._ref import ActorRef, HowToStop
+from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
+from effactor.errors import ActorNotFound
 from effactor.programs._operation import (
     Operation,
     R_co,
@@ -17,16 +21,13 @@ from effactor.programs._operation import (
     check_stop_mode,
     remote_address,
 )
+from effactor.programs._program import Program
 from effactor.programs._typevars import E_co, M
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._ref import ActorRef, HowToStop
-    from effactor.actors._spawn_options import Props, SpawnOptions
-    from effactor.errors import ActorNotFound
-    from effactor.programs._program import Program
+    from effactor import actors
+else:
+    actors = lazy_module("effactor.actors")
 
 
 structure.unsaid(DEFAULT)
@@ -119,7 +120,7 @@ class Spawn(Operation[R_co]):
         props: The other options of the actor.
     """
 
-    actor: Callable[[], Actor[Any]]
+    actor: Callable[[], actors.Actor[Any]]
     name: str | None
     props: Props = DEFAULT
 
@@ -228,7 +229,7 @@ def free_unwatch(ref: ActorRef[Any]) -> Program[None]:
 
 
 def free_spawn(
-    actor: Callable[[], Actor[M]], name: str | None = None, **options: Unpack[SpawnOptions]
+    actor: Callable[[], actors.Actor[M]], name: str | None = None, **options: Unpack[SpawnOptions]
 ) -> Program[ActorRef[M]]:
     """Start an actor as a child of the actor that runs the program, or else of the system.
 

@@ -8,23 +8,19 @@ A fork runs in the background, within the scope of the program that started it.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Literal, Never, final, get_args, overload
+from typing import Any, Generic, Literal, Never, final, get_args, overload
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
+from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from effactor.programs._exits import Exit
-
 
 Mode = Literal["fail_fast", "collect"]
 _MODES = get_args(Mode)

@@ -13,24 +13,25 @@ Do not assign to the fields of a node; `_structure` has their design.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
 
+from returns.result import Result
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_type, number
+from effactor._lazy import lazy_module
+from effactor.errors import Timeout
+from effactor.programs._exits import Exit
 from effactor.programs._returns_interfaces import Applied, ResultLikeProgram, swapped
 from effactor.programs._typevars import E2, F2, A, A_co, B, E, E_co, F_co
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
-    from returns.result import Result
-
-    from effactor.errors import Timeout
-    from effactor.programs._exits import Exit
-    from effactor.programs._parallel import Fiber
-    from effactor.schedules._schedule import Schedule
+    from effactor import programs, schedules
+else:
+    programs = lazy_module("effactor.programs")
+    schedules = lazy_module("effactor.schedules")
 
 X = TypeVar("X", bound=BaseException)
 X2 = TypeVar("X2", bound=BaseException)
@@ -321,7 +322,7 @@ class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Deadline(self, number("deadline", "seconds", seconds))
 
-    def fork(self) -> Program[Fiber[A_co, E_co], Never, F_co]:
+    def fork(self) -> Program[programs.Fiber[A_co, E_co], Never, F_co]:
         """Start this program in the background.
 
         Returns:
@@ -333,7 +334,7 @@ class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Fork(self)
 
-    def retry(self, schedule: Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
+    def retry(self, schedule: schedules.Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
         """Run this program again after each failure, until it succeeds or *schedule* ends.
 
         Args:
@@ -350,7 +351,7 @@ class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Retry(self, retries.checked_schedule("retry", schedule))
 
-    def repeat(self, schedule: Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
+    def repeat(self, schedule: schedules.Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
         """Run this program again after each result, until it fails or *schedule* ends.
 
         Args:

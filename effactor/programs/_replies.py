@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
+from collections.abc import Callable
+from typing import Any, Generic, Never, final, overload
 
 from returns.maybe import Maybe, Some
 from typing_extensions import Unpack, override
@@ -10,19 +11,14 @@ from typing_extensions import Unpack, override
 import effactor.programs._structure as structure
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
+from effactor.actors._envelope import SendOptions, Streaming
+from effactor.actors._message import Query
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
 from effactor.programs._do import Do, program
 from effactor.programs._operation import Operation, R_co, a_ref, check_options
+from effactor.programs._program import Program
 from effactor.programs._typevars import E2, E, E_co, M, T, T_co
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._envelope import SendOptions, Streaming
-    from effactor.actors._message import Query
-    from effactor.actors._ref import ActorRef
-    from effactor.errors import AskFailed
-    from effactor.programs._program import Program
-
 
 CREDITS = 16
 """The default number of items that a handler produces in advance."""

@@ -6,7 +6,8 @@ failure, defect and interrupt, and cannot be interrupted.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Never, overload
+from collections.abc import Callable
+from typing import Any, Never, overload
 
 from typing_extensions import override
 
@@ -14,9 +15,6 @@ import effactor.programs._structure as structure
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Composite, FlatMap, Program, Pure
 from effactor.programs._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 @structure.slotted

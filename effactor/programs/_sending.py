@@ -5,28 +5,31 @@ The names `stash` and `become` come from Akka.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Never, final, overload
 
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import number, waiting_time
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._behavior_builder import check_become, names_of
+from effactor.actors._envelope import Asking, SendOptions
+from effactor.actors._message import Query
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
 from effactor.programs._operation import Operation, R_co, a_ref, check_options, is_callable
+from effactor.programs._program import Program
 from effactor.programs._typevars import A_co, E, E_co, In, M, Out, R
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.actors._context import AnAgent, Target
-    from effactor.actors._envelope import Asking, SendOptions
-    from effactor.actors._message import Query
-    from effactor.actors._ref import ActorRef
+    from effactor import actors
+    from effactor.actors._actor import Target
+    from effactor.actors._context import AnAgent
     from effactor.agents._task import Task, TaskResult
-    from effactor.errors import AskFailed
-    from effactor.programs._program import Program
+else:
+    actors = lazy_module("effactor.actors")
 
 
 @final
@@ -69,7 +72,7 @@ class AskEphemeral(Operation[R_co, E_co]):
         name: The actor's name, or None for a generated name.
     """
 
-    actor: Callable[[], Actor[Any]]
+    actor: Callable[[], actors.Actor[Any]]
     message: Any
     time_limit: float | None
     options: SendOptions | None = None

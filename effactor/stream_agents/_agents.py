@@ -5,13 +5,19 @@ from __future__ import annotations
 import ast
 import asyncio
 import inspect
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Callable, Coroutine
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Iterable,
+)
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from textwrap import dedent
 from types import SimpleNamespace
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     Generic,
@@ -28,6 +34,7 @@ from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._environment import free_call
+from effactor.programs._program import Program
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._handling import agents_event, send
@@ -36,17 +43,12 @@ from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
+from effactor.streams._stream import Stream
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from effactor.programs._program import Program
-    from effactor.streams._stream import Stream
-
-Many: TypeAlias = "Iterable[V] | AsyncIterable[V]"
+Many: TypeAlias = Iterable[V] | AsyncIterable[V]
 """The values for `map` and `join`: an iterable or an async iterable."""
 
 _AT_ONCE: Final = 100

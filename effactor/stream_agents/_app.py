@@ -6,11 +6,12 @@ import asyncio
 import operator
 import os
 import re
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, tzinfo
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
+from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
 
 from typing_extensions import TypeVar, override
 
@@ -18,29 +19,17 @@ from effactor._arguments import check_callable, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
+from effactor.schedules._schedule import Schedule
 from effactor.stream_agents._agents import StreamAgent, types_of, yields
 from effactor.stream_agents._stores import check_key_type
+from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._system import AppSystem, Call, cron, every
 from effactor.stream_agents._tables import Tables
 from effactor.stream_agents._topics import AppTopic
 from effactor.topics._broker import Broker
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, check_attempts
-
-if TYPE_CHECKING:
-    from collections.abc import (
-        AsyncGenerator,
-        AsyncIterable,
-        Awaitable,
-        Callable,
-        Iterable,
-        Mapping,
-    )
-
-    from effactor.schedules._schedule import Schedule
-    from effactor.stream_agents._streams import StreamT
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
 

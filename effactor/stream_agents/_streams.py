@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final, overloa
 
 from typing_extensions import TypeVar, override
 
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
@@ -23,12 +25,12 @@ from effactor.streams._sources import AwaitSource
 from effactor.streams._steps import Map
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.topics._codecs import Envelope
+from effactor.topics._topic import Key
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterator
-
-    from effactor.stream_agents._topics import AppTopic
-    from effactor.topics._topic import Key
+    from effactor import stream_agents
+else:
+    stream_agents = lazy_module("effactor.stream_agents")
 
 V_co = TypeVar("V_co", covariant=True)
 
@@ -91,7 +93,10 @@ class StreamT(Stream[V_co]):
     __slots__ = ("_from", "_steps", "topic")
 
     def __init__(
-        self, topic: AppTopic[Any], taken_from: Intake | str | None, steps: tuple[Step, ...] = ()
+        self,
+        topic: stream_agents.AppTopic[Any],
+        taken_from: Intake | str | None,
+        steps: tuple[Step, ...] = (),
     ) -> None:
         """Describe the stream; nothing is taken before a loop begins.
 
@@ -275,7 +280,7 @@ class StreamT(Stream[V_co]):
         target.serve(source.codec)
         return self._through("group_by", intake, target, function)
 
-    def through(self, topic: AppTopic[V_co]) -> StreamT[V_co]:
+    def through(self, topic: stream_agents.AppTopic[V_co]) -> StreamT[V_co]:
         """Send the events to another topic, and continue with the events of that topic.
 
         Raises:
@@ -284,7 +289,11 @@ class StreamT(Stream[V_co]):
         return self._through("through", self._open(), topic, None)
 
     def _through(
-        self, where: str, intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
+        self,
+        where: str,
+        intake: Intake,
+        topic: stream_agents.AppTopic[Any],
+        key: Callable[[Any], Key] | None,
     ) -> StreamT[Any]:
         if intake.concurrency > 1:
             raise OutOfOrder(
@@ -306,7 +315,10 @@ class StreamT(Stream[V_co]):
 
 
 async def _send_on(
-    stream: StreamT[Any], intake: Intake, topic: AppTopic[Any], key: Callable[[Any], Key] | None
+    stream: StreamT[Any],
+    intake: Intake,
+    topic: stream_agents.AppTopic[Any],
+    key: Callable[[Any], Key] | None,
 ) -> None:
     """Send events to another topic, with those who asked as their senders."""
     # Not for `through`: other programs may read its topic.

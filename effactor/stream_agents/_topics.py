@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 from typing_extensions import TypeVar, dataclass_transform, override
 
 from effactor._arguments import count as whole_number
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._type_hints import named
 from effactor.stream_agents._handling import send
@@ -19,7 +20,9 @@ from effactor.topics._codecs import Codec, Envelope
 from effactor.topics._topic import Key, Topic, topic
 
 if TYPE_CHECKING:
-    from effactor.stream_agents._app import App
+    from effactor import stream_agents
+else:
+    stream_agents = lazy_module("effactor.stream_agents")
 
 V = TypeVar("V")
 
@@ -77,7 +80,7 @@ class AppTopic(Generic[V]):
 
     def __init__(
         self,
-        app: App,
+        app: stream_agents.App,
         names: tuple[str, ...],
         value_type: Any,
         partitions: int | None,

@@ -9,9 +9,9 @@ from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeAlias
+from typing import Any, Final, Generic, NamedTuple, TypeAlias
 
 from typing_extensions import override
 
@@ -19,13 +19,6 @@ from effactor._arguments import check_plain, check_type, count, number
 from effactor.programs._program import Program
 from effactor.programs._structure import FunctionValue, a_function
 from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
-    from effactor.programs._program import Program
-    from effactor.streams._sinks import Sink
-
 
 AT_ONCE: Final = 1000
 """The maximum number of items that a source returns before other programs run."""
@@ -287,5 +280,5 @@ def a_stream(where: str, argument: str, given: object) -> None:
 # At the end, because these modules need `Stream`.
 from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
 from effactor.streams._join import Both  # noqa: E402
-from effactor.streams._sinks import Fold, ForEach, SendTo, ToList, sending  # noqa: E402
+from effactor.streams._sinks import Fold, ForEach, SendTo, Sink, ToList, sending  # noqa: E402
 from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402

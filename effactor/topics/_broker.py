@@ -8,19 +8,16 @@ from __future__ import annotations
 
 import logging
 from abc import ABC, abstractmethod
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, final
+from typing import Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
 
 from effactor.topics._codecs import Encoded, Envelope
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
-    from datetime import datetime
-
-    from effactor.topics._topic import Key, Subscription, Topic
+from effactor.topics._topic import Key, Subscription, Topic
 
 M_co = TypeVar("M_co", covariant=True)
 

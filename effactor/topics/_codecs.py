@@ -7,6 +7,7 @@ never imported, evaluated or unpickled. The package `_json` writes and reads the
 from __future__ import annotations
 
 import typing
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -20,15 +21,14 @@ from typing_extensions import TypeVar, override
 
 from effactor._arguments import imported
 from effactor._declared import declared_fields
+from effactor._module_names import module_of
 from effactor._quoting import error_text, quoted
-from effactor._type_hints import module_of, named, unaliased
+from effactor._type_hints import named, unaliased
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import T
 from effactor.topics._reasons import why_changed, why_not
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
     from effactor.topics._json.formats import Formats, JsonFormat
 
 Plain = TypeVar("Plain")

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import builtins
 import re
+from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field
-from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, final, get_args, overload
+from types import NoneType, UnionType
+from typing import Any, Final, Generic, Literal, final, get_args, overload
 from zlib import crc32
 
 from typing_extensions import TypeVar
@@ -19,10 +21,6 @@ from effactor.errors import Unencodable
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
 from effactor.topics._codecs import Codec, Encoded, Envelope
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable
-    from types import UnionType
 
 Published = TypeVar("Published")
 M = TypeVar("M", default=Any)
@@ -59,8 +57,10 @@ class Topic(Generic[Published]):
     codec: Codec
     compact: bool = False
     external: bool = field(default=False, repr=False)
-    classes: tuple[type[Any], ...] = field(init=False, repr=False, compare=False)
-    _only: type[Any] = field(init=False, repr=False, compare=False)  # `object` if it has several
+    # In this class, `type` is the field above.
+    classes: tuple[builtins.type[Any], ...] = field(init=False, repr=False, compare=False)
+    # `object` if it has several classes.
+    _only: builtins.type[Any] = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         """Check the fields."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import types
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -24,12 +24,14 @@ from uuid import UUID
 from returns.primitives.container import BaseContainer
 
 from effactor._fields import fields, hidden_names_of, names_of
+from effactor._lazy import lazy_module
+from effactor._module_names import with_public_modules
 from effactor._quoting import class_of, without_addresses
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
-
-    from effactor.traces._record import TraceRecord
+    from effactor import traces
+else:
+    traces = lazy_module("effactor.traces")
 
 Ancestors = tuple[int, ...]  # identities of the containers that a value is inside of
 # A writer is chosen by the class of the value, so each one takes another type.
@@ -63,7 +65,7 @@ def canonical(value: object) -> str:
     return _write(value, ())
 
 
-def digest(records: Iterable[TraceRecord], *more: str) -> str:
+def digest(records: Iterable[traces.TraceRecord], *more: str) -> str:
     """Reduce a trace to a fingerprint.
 
     Args:
@@ -236,6 +238,6 @@ def _other(value: object, _ancestors: Ancestors) -> str:
     if repr_method is object.__repr__:
         return class_name
     try:
-        return without_addresses(repr(value))
+        return with_public_modules(without_addresses(repr(value)))
     except Exception:  # a user's repr may raise anything
         return class_name

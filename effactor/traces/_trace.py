@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from typing_extensions import override
 
 import effactor.traces._formats as formats
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from effactor.programs._exits import Exit
-    from effactor.traces._record import TraceRecord
+from effactor.programs._exits import Exit
+from effactor.traces._record import TraceRecord
 
 
 @dataclass(frozen=True, slots=True, repr=False)

@@ -291,9 +291,7 @@ def test_free_is_program() -> None:
     assert Free is Program
 
 
-def test_public_names_show_as_such() -> None:
-    assert Program.__module__ == "effactor"
-    assert effactor.ActorSystem.__module__ == "effactor.interpreters"
+def test_an_unknown_name_is_an_attribute_error() -> None:
     with pytest.raises(AttributeError, match="has no attribute 'nonsense'"):
         _ = effactor.nonsense  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType, reportUnknownVariableType]
 
@@ -304,12 +302,12 @@ def test_the_facade_loads_only_what_is_asked_for() -> None:
         "assert not {'asyncio', 'hashlib', 'pathlib', 'uuid'} & set(sys.modules), 'core'; "
         "from effactor import ActorSystem; "
         "assert not any('simulation' in m or 'dry_run' in m for m in sys.modules), 'live'; "
-        "from effactor.interpreters import *; print(Simulation.__module__, sorted(globals())[0])"
+        "from effactor.interpreters import *; print(Simulation.__name__, sorted(globals())[0])"
     )
     command = [sys.executable, "-c", script]
     done = subprocess.run(command, check=False, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout.startswith("effactor.interpreters ActorSystem")
+    assert done.stdout.startswith("Simulation ActorSystem")
 
 
 def test_a_system_without_redis_loads_nothing_of_it() -> None:

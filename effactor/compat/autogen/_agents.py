@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from dataclasses import dataclass, replace
 from dis import opmap
 from inspect import isawaitable, iscoroutinefunction, unwrap
@@ -9,24 +10,36 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, TypedDic
 
 from typing_extensions import TypeVar, Unpack, override, runtime_checkable
 
+from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._handler import annotated_types, message_parameter
-from effactor.compat.autogen._contexts import AgentInstantiationContext, also_spelled
-from effactor.compat.autogen._ids import AgentId, TopicPrefixSubscription, TopicSubscription
+from effactor.compat.autogen._contexts import (
+    AgentInstantiationContext,
+    CancellationToken,
+    MessageContext,
+    also_spelled,
+)
+from effactor.compat.autogen._ids import (
+    AgentId,
+    AgentMetadata,
+    AgentType,
+    MessageChannel,
+    Subscription,
+    TopicPrefixSubscription,
+    TopicSubscription,
+)
 from effactor.errors import Unhandled
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
+    from effactor.compat import autogen
+else:
+    autogen = lazy_module("effactor.compat.autogen")
 
-    from effactor.compat.autogen._contexts import CancellationToken, MessageContext
-    from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
-    from effactor.compat.autogen._ids import AgentMetadata, AgentType, MessageChannel, Subscription
-
-    Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
-    F = TypeVar("F", bound=Method)
-    A = TypeVar("A", bound="type[RoutedAgent]")
-    Subscriptions = Iterable[Subscription]
-    Match = Callable[[Any, MessageContext], bool]
+Method = Callable[[Any, Any, MessageContext], Coroutine[Any, Any, Any]]
+F = TypeVar("F", bound=Method)
+A = TypeVar("A", bound="type[RoutedAgent]")
+Subscriptions = Iterable[Subscription]
+Match = Callable[[Any, MessageContext], bool]
 
 _SEND: Final = opmap["SEND"]
 """The instruction behind each `await`, also those of `async with` and `async for`."""
@@ -206,8 +219,8 @@ class RoutedAgent:
 
     def __init__(self, description: str) -> None:
         """Get the id from the engine that creates the agent."""
-        self.runtime: AgentEngine = AgentInstantiationContext.current_engine()
-        self.engine: AgentEngine = self.runtime
+        self.runtime: autogen.AgentEngine = AgentInstantiationContext.current_engine()
+        self.engine: autogen.AgentEngine = self.runtime
         self.id: AgentId = AgentInstantiationContext.current_agent_id()
         self.type: str = self.id.type
         self._description = description
@@ -293,7 +306,7 @@ class RoutedAgent:
     @also_spelled(engine="runtime")
     async def register(
         cls,
-        runtime: AgentEngine,
+        runtime: autogen.AgentEngine,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
         factory: Callable[[], Self | Awaitable[Self]],
         *,
@@ -332,7 +345,7 @@ class ClosureAgent(RoutedAgent):
     @classmethod
     async def register_closure(
         cls,
-        runtime: AgentEngine,
+        runtime: autogen.AgentEngine,
         type: str,  # noqa: A002 - the name that AutoGen has for it
         closure: Method,
         *,

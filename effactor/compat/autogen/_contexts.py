@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from asyncio import Future
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -11,14 +13,13 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import TypeVar
 
 import effactor.actors._envelope as envelope
+from effactor._lazy import lazy_module
+from effactor.actors._envelope import SendOptions
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable, Generator
-
-    from effactor.actors._envelope import SendOptions
-    from effactor.compat.autogen._engine import LocalAgentEngine as AgentEngine
-    from effactor.compat.autogen._ids import AgentId, MessageChannel
+    from effactor.compat import autogen
+else:
+    autogen = lazy_module("effactor.compat.autogen")
 
 F = TypeVar("F", bound="Future[Any]")
 C = TypeVar("C", bound="Callable[..., Any]")
@@ -68,8 +69,10 @@ class CancellationToken(envelope.CancellationToken):
         return future
 
 
-HANDLING: Final[ContextVar[AgentId | None]] = ContextVar("effactor_engine_handling", default=None)
-_BUILDING: Final[ContextVar[tuple[AgentEngine, AgentId] | None]] = ContextVar(
+HANDLING: Final[ContextVar[autogen.AgentId | None]] = ContextVar(
+    "effactor_engine_handling", default=None
+)
+_BUILDING: Final[ContextVar[tuple[autogen.AgentEngine, autogen.AgentId] | None]] = ContextVar(
     "effactor_engine_building", default=None
 )
 
@@ -87,14 +90,14 @@ class MessageContext:
         message_id: The id of the message.
     """
 
-    sender: AgentId | None
-    topic_id: MessageChannel | None
+    sender: autogen.AgentId | None
+    topic_id: autogen.MessageChannel | None
     is_rpc: bool
     cancellation_token: CancellationToken
     message_id: str
 
     @property
-    def message_channel(self) -> MessageChannel | None:
+    def message_channel(self) -> autogen.MessageChannel | None:
         """Another name of `topic_id`."""
         return self.topic_id
 
@@ -103,7 +106,7 @@ class MessageHandlerContext:
     """Returns the agent whose handler is running."""
 
     @staticmethod
-    def agent_id() -> AgentId:
+    def agent_id() -> autogen.AgentId:
         """Return the agent whose handler is running.
 
         Raises:
@@ -119,7 +122,7 @@ class AgentInstantiationContext:
     """Returns the engine and id of the agent that is being created, in its builder."""
 
     @staticmethod
-    def current_engine() -> AgentEngine:
+    def current_engine() -> autogen.AgentEngine:
         """Return the engine.
 
         Raises:
@@ -130,7 +133,7 @@ class AgentInstantiationContext:
     current_runtime = current_engine
 
     @staticmethod
-    def current_agent_id() -> AgentId:
+    def current_agent_id() -> autogen.AgentId:
         """Return the id that the new agent will have.
 
         Raises:
@@ -140,7 +143,9 @@ class AgentInstantiationContext:
 
     @staticmethod
     @contextmanager
-    def populate_context(ctx: tuple[AgentEngine, AgentId]) -> Generator[None, None, None]:
+    def populate_context(
+        ctx: tuple[autogen.AgentEngine, autogen.AgentId],
+    ) -> Generator[None, None, None]:
         """Create an agent in this block, also in a test without an engine."""
         token = _BUILDING.set(ctx)
         try:
@@ -149,7 +154,7 @@ class AgentInstantiationContext:
             _BUILDING.reset(token)
 
 
-def _building() -> tuple[AgentEngine, AgentId]:
+def _building() -> tuple[autogen.AgentEngine, autogen.AgentId]:
     context = _BUILDING.get()
     if context is None:
         raise RuntimeError(

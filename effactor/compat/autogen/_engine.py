@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from asyncio import CancelledError, sleep
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import lru_cache, partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
 from typing_extensions import TypeVar
 
 from effactor._arguments import check_type
+from effactor._lazy import lazy_module
 from effactor._quoting import error_text, quoted
-from effactor.actors._envelope import SendOptions
-from effactor.actors._supervision import When
+from effactor.actors._envelope import Middleware, SendOptions
+from effactor.actors._supervision import ShutdownMode, When
 from effactor.compat.autogen._actors import Actors, Agents, settle
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import (
@@ -27,22 +28,18 @@ from effactor.compat.autogen._ids import (
     AgentMetadata,
     AgentType,
     MessageChannel,
+    Subscription,
     recipients,
 )
-from effactor.compat.autogen._observer import Observer
+from effactor.compat.autogen._observer import MessageSerializer, Observer
 from effactor.errors import ActorStopped, AskCancelled
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
-
-    from opentelemetry.trace import TracerProvider
-
-    from effactor.actors._envelope import Middleware
-    from effactor.actors._supervision import ShutdownMode
-    from effactor.compat.autogen._ids import Subscription
-    from effactor.compat.autogen._observer import MessageSerializer
+    from opentelemetry import trace as otel_trace
+else:
+    otel_trace = lazy_module("opentelemetry.trace")
 
 
 _CHANNELS: Final = 1024
@@ -50,7 +47,7 @@ _CHANNELS: Final = 1024
 
 
 A = TypeVar("A", bound=Agent)
-Built: TypeAlias = "A | Awaitable[A]"
+Built: TypeAlias = A | Awaitable[A]
 
 
 class LocalAgentEngine:
@@ -74,7 +71,7 @@ class LocalAgentEngine:
     def __init__(
         self,
         *,
-        tracer_provider: TracerProvider | None = None,
+        tracer_provider: otel_trace.TracerProvider | None = None,
         ignore_unhandled_exceptions: bool = True,
         idle_seconds: float | None = None,
         middlewares: Sequence[Middleware] = (),

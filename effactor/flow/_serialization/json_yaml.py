@@ -5,20 +5,17 @@ from __future__ import annotations
 import json
 from collections import Counter
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
 from effactor.flow._checking import Checking, Problem
+from effactor.flow._flow import Flow
 from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import endless_aliases, line_of
-from effactor.flow._serialization.names import registry_of
+from effactor.flow._serialization.names import Names, registry_of
 from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place
 from effactor.flow._serialization.writing import to_dict
-
-if TYPE_CHECKING:
-    from effactor.flow._flow import Flow
-    from effactor.flow._serialization.names import Names
 
 TWICE: Final = "appears twice in one mapping"
 _SAID: Final = 400

@@ -14,12 +14,13 @@ from typing import Any, Final, TypeAlias
 from typing_extensions import override
 
 from effactor._arguments import did_you_mean
+from effactor._module_names import public_module
 from effactor._quoting import quoted
 from effactor.flow._flow import Flow
 from effactor.flow.quorum import QuorumResult
 
-Names: TypeAlias = "Registry | Mapping[str, Any] | ModuleType"
-"""A registry, a mapping of names to objects, or a module."""
+Names: TypeAlias = Mapping[str, Any] | ModuleType
+"""A `Registry` or another mapping of names to objects, or a module."""
 
 _TYPES: Final[tuple[type[Any], ...]] = (
     *(object, str, int, float, bool, bytes, list, tuple, dict, set, type(None)),
@@ -182,7 +183,7 @@ def qualified(value: Any) -> str | None:
         return None
     if not isinstance(getattr(value, "__self__", None), ModuleType | None):
         return None  # a method with its object
-    return name if module == "builtins" else f"{module}:{name}"
+    return name if module == "builtins" else f"{public_module(module, name)}:{name}"
 
 
 def registry_of(where: str, names: Any) -> Registry:

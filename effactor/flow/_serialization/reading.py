@@ -6,8 +6,9 @@ checked as there. Nothing is imported or evaluated: names mean what the registry
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import effactor.flow._constructors as constructors
 from effactor._arguments import did_you_mean
@@ -15,15 +16,10 @@ from effactor._quoting import one_line, quoted
 from effactor.flow._flow import INSTEAD, Flow, is_agent, is_flow
 from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import endless_data, is_data, is_list, is_mapping, read
-from effactor.flow._serialization.names import registry_of
+from effactor.flow._serialization.names import Names, Registry, registry_of
 from effactor.flow._serialization.writing import FORMAT
 from effactor.flow._step_table import OPTIONAL, STEPS, Kind
 from effactor.programs._typevars import T
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-
-    from effactor.flow._serialization.names import Names, Registry
 
 Way: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""

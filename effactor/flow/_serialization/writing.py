@@ -7,7 +7,7 @@ describes these forms for editors.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import effactor.flow._step_table as table
 from effactor._quoting import quoted
@@ -15,11 +15,8 @@ from effactor.actors._actor import Actor
 from effactor.flow._flow import Flow, a_flow
 from effactor.flow._nodes import Agent, BadFlow, FlatMap
 from effactor.flow._serialization.documents import is_data, is_mapping, written
-from effactor.flow._serialization.names import qualified, registry_of
+from effactor.flow._serialization.names import Names, Registry, qualified, registry_of
 from effactor.flow._step_table import OPTIONAL, STEP_NAMES, STEPS, Kind
-
-if TYPE_CHECKING:
-    from effactor.flow._serialization.names import Names, Registry
 
 FORMAT: Final = "effactor.flow/1"
 

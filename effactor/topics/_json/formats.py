@@ -27,7 +27,8 @@ from returns.result import Failure, Result, Success
 from typing_extensions import ReadOnly, is_typeddict, override
 
 from effactor._declared import declared_fields
-from effactor._type_hints import arguments_of, module_of, unaliased
+from effactor._module_names import module_of
+from effactor._type_hints import arguments_of, unaliased
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize

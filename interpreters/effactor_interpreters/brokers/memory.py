@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, Literal, final
+from typing import Any, Final, Literal, final
 
 from typing_extensions import override
 
@@ -19,6 +20,7 @@ from effactor.topics._broker import (
     Batch,
     Broker,
     Group,
+    Listener,
     Output,
     Resent,
     StoredDeadLetter,
@@ -30,14 +32,8 @@ from effactor.topics._broker import (
     wrong_partitions,
 )
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
-from effactor_interpreters.fibers.carrying import using
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from effactor.topics._broker import Listener
-    from effactor.topics._topic import Key, Subscription, Topic
-    from effactor_interpreters.fibers.carrying import Carried
+from effactor.topics._topic import Key, Subscription, Topic
+from effactor_interpreters.fibers.carrying import Carried, using
 
 
 class _Entry(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots

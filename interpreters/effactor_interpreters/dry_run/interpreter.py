@@ -7,8 +7,9 @@ returns what it would have done, as values.
 from __future__ import annotations
 
 from collections import Counter, deque
+from collections.abc import Mapping
 from copy import copy
-from typing import TYPE_CHECKING, Any, Final, Never
+from typing import Any, Final, Never
 
 from typing_extensions import override
 
@@ -26,11 +27,6 @@ from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.signals import FUEL, Abandoned
 from effactor_interpreters.fibers.synchronous import VirtualOwner
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.programs._program import Program
 
 
 def dry_run(

@@ -22,7 +22,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections import deque
-from functools import lru_cache, partial
+from functools import partial
 from types import (
     BuiltinMethodType,
     FunctionType,
@@ -35,8 +35,8 @@ from types import (
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._fields import fields
+from effactor._module_names import importable_module, module_of
 from effactor._quoting import class_of
-from effactor._type_hints import module_of
 from effactor.programs._structure import Node
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
@@ -179,7 +179,7 @@ class Catalog:
                 yield _Mention(cell.cell_contents, None)
             except ValueError:  # the variable has no value yet
                 continue
-        module = _importable(function.__globals__.get("__name__", ""))
+        module = importable_module(function.__globals__.get("__name__", ""))
         for read in global_reads(function.__code__):
             yield from _resolved(read, module, function.__globals__)
 
@@ -250,11 +250,6 @@ def _variables(scope: object) -> Mapping[str, Any]:
     except AttributeError:
         return {}
     return variables
-
-
-@lru_cache(maxsize=1024)
-def _importable(module: str) -> str:
-    return module_of(type("Any", (), {"__module__": module}))
 
 
 def _defined_name(value: Any) -> str | None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
@@ -13,9 +15,6 @@ from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import LOG, error_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from datetime import datetime
-
     from effactor_interpreters.durable.events import Event
     from effactor_interpreters.durable.performer import Performer
     from effactor_interpreters.durable.programs import ProgramCall, Programs

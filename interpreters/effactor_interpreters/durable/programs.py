@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
+from effactor._module_names import importable_module
 from effactor._quoting import class_of, quoted
-from effactor._type_hints import module_of
 from effactor.errors import Unencodable
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program
@@ -150,7 +150,7 @@ class Programs:
         bodies = [known.body for known in self._known.values()]
         while bodies:
             function = inspect.unwrap(bodies.pop().function)
-            module = module_of(function)
+            module = importable_module(function.__module__)
             if module not in found:
                 found[module] = function.__globals__
                 bodies += [

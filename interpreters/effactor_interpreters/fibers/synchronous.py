@@ -11,15 +11,16 @@ from __future__ import annotations
 import heapq
 from asyncio import CancelledError
 from collections import deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, Never, overload
+from typing import Any, Final, Never, overload
 
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
 from effactor.programs._effects import Perform, is_effect_class
 from effactor.programs._environment import Again, in_rounds
-from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program
@@ -31,12 +32,6 @@ from effactor_interpreters.fibers.forks import FORKS
 from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.signals import note_path
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from effactor.programs._exits import Exit
-
 
 ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     **PARALLEL,

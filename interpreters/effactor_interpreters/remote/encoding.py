@@ -9,8 +9,8 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor import errors
+from effactor._module_names import module_of
 from effactor._quoting import class_of, error_text, quoted, text_of
-from effactor._type_hints import module_of
 from effactor.actors._message import declared
 from effactor.errors import AskFailed, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from asyncio import Future
 from collections import deque
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -16,7 +18,7 @@ from typing_extensions import override
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.actors._envelope import SendOptions
-from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow
+from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow, Queued
 from effactor.errors import (
     AskCancelled,
     AskLost,
@@ -26,8 +28,10 @@ from effactor.errors import (
     Undecodable,
     Unhandled,
 )
+from effactor.schedules._schedule import Schedule
+from effactor.topics._broker import Batch
 from effactor.topics._codecs import Codec
-from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Subscription, check_attempts, topic
+from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Subscription, Topic, check_attempts, topic
 from effactor_interpreters.brokers.redis.broker import FULL_PAUSE, RedisBroker
 from effactor_interpreters.brokers.redis.client import decode, encode
 from effactor_interpreters.remote.actors import MOST_UNSENT, NO_STREAM, RemoteActors, Request
@@ -43,13 +47,6 @@ from effactor_interpreters.runtime.scheduling.states import stopped_error
 from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
-    from asyncio import Future
-    from collections.abc import Callable, Iterator
-
-    from effactor.actors._mailboxes import Queued
-    from effactor.schedules._schedule import Schedule
-    from effactor.topics._broker import Batch
-    from effactor.topics._topic import Topic
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 _AT_ONCE: Final = 100

@@ -7,16 +7,20 @@ order: what Hypothesis shrinks is what a failure does not need.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from contextlib import contextmanager
 from math import fsum
+from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, overload
+from typing import Any, Final, NamedTuple, overload
 
 from hypothesis import control, note
 from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import override
 
+from effactor.faults._budget import Faults
+from effactor.programs._program import Program
 from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
@@ -25,6 +29,9 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     TaskOrder,
 )
+from effactor_interpreters.simulation.choices.script import Chooser
+from effactor_interpreters.simulation.events.events import Event
+from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.search import search
@@ -36,20 +43,9 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.strategies.strategy import Priorities
 from effactor_interpreters.testing.session_summary import note as note_hits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
-    from random import Random
-
-    from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import Event
-    from effactor_interpreters.simulation.events.in_flight import Order
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-
 
 MOST: Final = 2000
 """Numbers that a run draws; then it goes on in the default order. Hypothesis has no room for

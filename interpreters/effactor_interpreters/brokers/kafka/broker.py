@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Literal, final
@@ -12,13 +12,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final
 from typing_extensions import override
 
 from effactor._arguments import check_choice, check_type, imported, number
-from effactor.topics._broker import Broker, Group, check_removed
+from effactor.topics._broker import Broker, Group, Listener, Member, StoredDeadLetter, check_removed
+from effactor.topics._topic import Key, Subscription, Topic
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics._broker import Listener, Member, StoredDeadLetter
-    from effactor.topics._topic import Key, Subscription, Topic
     from effactor_interpreters.brokers.kafka.connection import Connection
 
 _SERVER: Final = re.compile(r"([\w.-]+|\[[\w:.%]+\])(:\d{1,5})?")

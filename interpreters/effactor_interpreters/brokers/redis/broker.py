@@ -6,10 +6,11 @@ import asyncio
 import logging
 import os
 from collections import Counter, deque
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 from shlex import quote
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
+from typing import Any, Final, Literal, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
@@ -18,6 +19,9 @@ from effactor.errors import MailboxFull
 from effactor.topics._broker import (
     Broker,
     Group,
+    Listener,
+    Member,
+    StoredDeadLetter,
     check_removed,
     no_group,
     no_partition,
@@ -26,6 +30,7 @@ from effactor.topics._broker import (
     wrong_partitions,
 )
 from effactor.topics._codecs import Codec
+from effactor.topics._topic import Key, Subscription, Topic
 from effactor_interpreters.brokers.redis.client import (
     CONNECTING,
     decode,
@@ -44,13 +49,6 @@ from effactor_interpreters.brokers.redis.consumer_group import (
     partitions_of,
 )
 from effactor_interpreters.brokers.redis.session import Session
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics._broker import Listener, Member, StoredDeadLetter
-    from effactor.topics._topic import Key, Subscription, Topic
-
 
 _log = logging.getLogger("effactor.redis")
 

@@ -5,16 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import deque
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from hashlib import sha1
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import Any, Final, TypeAlias, final
 
 from effactor._arguments import imported
 from effactor_interpreters.brokers.redis.client import CommandFailed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 _Number: TypeAlias = tuple[int, int]
 """Number of an entry of a stream."""

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable
 from effactor._quoting import Redact, quoted, without
 from effactor.errors import NonDeterminism, Violation
+from effactor.faults._budget import Faults
+from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -27,6 +32,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.processes import Work, share
 from effactor_interpreters.simulation.exploration.search import search
@@ -38,18 +44,9 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_seed,
     scenario_name,
 )
+from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
-    from effactor.traces._record import TraceRecord
-    from effactor.traces._trace import Trace
-    from effactor_interpreters.simulation.events.in_flight import Order
-    from effactor_interpreters.simulation.scenario.recording import TimerName
-    from effactor_interpreters.simulation.strategies.strategy import Strategy
+from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 _NAMED: Final = 3
 """Timers that a verdict names."""

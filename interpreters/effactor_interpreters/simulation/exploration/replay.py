@@ -9,14 +9,16 @@ fails or enough have passed: a failure must not count as fixed because of a wron
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, overload
+from typing import Any, Final, Literal, TypeAlias, overload
 
 from effactor._arguments import check_choice
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
+from effactor.programs._program import Program
 from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.script import (
     NAMES,
@@ -44,13 +46,7 @@ from effactor_interpreters.simulation.scenario.run import (
     Scenario,
     Setup,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator, Sequence
-
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 RERUNS: Final = 100
 """Runs that finding the places may take, beside one for each deviation and fault."""

@@ -9,28 +9,24 @@ a suite fails if it never reaches what it is meant to test.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from typing_extensions import override
 
 from effactor._arguments import seconds
 from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
 from effactor.consistency._history import History, Outcome
 from effactor.consistency._linearizability import linearizable
+from effactor.consistency._model import Model, Partition
 from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
+from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from effactor.actors._ref import ActorRef
-    from effactor.consistency._model import Model, Partition
-    from effactor_interpreters.simulation.footprints.recorder import Footprints
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
-
+from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _HISTORY: Final = ("history",)
 

@@ -6,12 +6,14 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import copy_context
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeAlias, overload
+from typing import Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
+from effactor.faults._budget import Faults
 from effactor.programs._environment import decides
+from effactor.programs._program import Program
 from effactor.programs._typevars import A
 from effactor.traces._canonical import canonical, digest
 from effactor.traces._formats import for_notebooks
@@ -22,9 +24,17 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     TaskOrder,
 )
-from effactor_interpreters.simulation.choices.script import Retracing, Tape, UniformRandom
+from effactor_interpreters.simulation.choices.script import (
+    Chooser,
+    Mode,
+    Retracing,
+    Script,
+    Tape,
+    UniformRandom,
+)
 from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Delivery, Firing, Return
+from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.faults.injection import FaultInjector
 from effactor_interpreters.simulation.footprints.footprint import track
@@ -40,13 +50,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
 from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.world.world import SimulatedWorld
-
-if TYPE_CHECKING:
-    from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.script import Chooser, Mode, Script
-    from effactor_interpreters.simulation.events.in_flight import Order
-
 
 Scenario: TypeAlias = Callable[[Simulation], Any] | Callable[[], Any]
 """A function to simulate; its argument is called `sim`, if it has one."""

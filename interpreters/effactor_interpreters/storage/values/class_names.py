@@ -18,13 +18,12 @@ from typing import Any, Final, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
+from effactor._module_names import importable_module, module_of
 from effactor._quoting import class_of, quoted
-from effactor._type_hints import module_of
 from effactor_interpreters.storage.values.refusal import MissingClass
 
 _FORMER_NAME: Final = re.compile(r"[\w.-]+[.:][\w.]+")
 _PUBLIC_MODULE: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
-_CLASS_OF_THE_SCRIPT: Final = type("Script", (), {"__module__": "__main__"})
 
 
 @final
@@ -107,18 +106,13 @@ def declared_name(cls: type[Any]) -> str:
 
 def _possible_names(cls: type[Any]) -> Iterator[str]:
     """Yield names of a class, beginning with those that are most likely to last."""
-    home = module_of(cls)
-    if home.partition(".")[0] in {"effactor", "effactor_interpreters"}:
-        for public in ("effactor", home.partition("._")[0], "effactor.interpreters"):
-            yield f"{public}:{cls.__qualname__}"
     yield declared_name(cls)
     # A class that a function has made, or one in C, may be in a variable with any name.
     others = sorted(sys.modules.keys() - {"__main__", "builtins", "sys"})
     for module in (cls.__module__, *others, "__main__"):
         for variable, content in list(_variables(sys.modules.get(module)).items()):
             if content is cls:
-                importable = module_of(_CLASS_OF_THE_SCRIPT) if module == "__main__" else module
-                yield f"{importable}:{variable}={cls.__name__}"
+                yield f"{importable_module(module)}:{variable}={cls.__name__}"
 
 
 def _variables(scope: object) -> Mapping[str, object]:
@@ -134,7 +128,7 @@ def _loaded_class(name: str) -> Any:
     if _PUBLIC_MODULE.fullmatch(module) and path in getattr(import_module(module), "__all__", ()):
         getattr(sys.modules[module], path)
     homes = [module or "builtins"]
-    if module == module_of(_CLASS_OF_THE_SCRIPT):
+    if module == importable_module("__main__"):
         homes.insert(0, "__main__")
     for home in homes:
         found: object = sys.modules.get(home)

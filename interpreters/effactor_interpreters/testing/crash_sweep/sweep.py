@@ -10,26 +10,31 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import Any, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_callable, check_type, waiting_time
 from effactor.errors import BadToken, RunStuck, Unencodable
 from effactor.programs._exits import Interrupted
+from effactor.programs._program import Program
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import Actors
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.world.world import SimulatedWorld
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.execution import MAX_ROUNDS, Execution
 from effactor_interpreters.testing.crash_sweep.processes import Process
@@ -41,15 +46,6 @@ from effactor_interpreters.testing.crash_sweep.set_order import (
 from effactor_interpreters.testing.crash_sweep.story import story_of
 from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Subject, release_of
 from effactor_interpreters.testing.crash_sweep.trials import Trial
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-
-    from effactor.programs._program import Program
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.virtual.registry import Actors
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _OUT_OF_FUEL: Final = VirtualOwner.out_of_fuel
 

@@ -1,0 +1,74 @@
+"""The module by which a class or function is named in stored values, traces and errors.
+
+`__module__` is the module that defines an object, because `inspect.getsource` and
+`typing.get_type_hints` need that. But effactor's private modules may move, and a running script is
+`__main__` only in its own process. So whatever outlives a process, or is shown, uses these names.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Callable
+from functools import lru_cache
+from importlib import import_module
+from typing import Final
+
+_DOTTED_NAME_IN_EFFACTOR: Final = re.compile(r"\b(effactor(?:_interpreters)?(?:\.\w+)+)\.(\w+)")
+
+
+def module_of(definition: type[object] | Callable[..., object]) -> str:
+    """Return the module by which other processes and later versions import a class or function."""
+    module = public_module(definition.__module__, definition.__qualname__)
+    return importable_module(module)
+
+
+def importable_module(module: str) -> str:
+    """Return the name of a module, or for `__main__` the name under which others import it."""
+    if module != "__main__":
+        return module
+    main = sys.modules["__main__"]
+    spec = getattr(main, "__spec__", None)
+    if spec is not None:
+        return str(spec.name).removesuffix(".__main__")
+    file = getattr(main, "__file__", None)
+    if file is None:
+        return module
+    file_name = str(file).replace("\\", "/").rpartition("/")[2]
+    return file_name.removesuffix(".py")
+
+
+def public_module(module: str, qualname: str) -> str:
+    """Return the module that exports a public name of effactor; for all other names, *module*."""
+    package = module.partition(".")[0]
+    if package not in {"effactor", "effactor_interpreters"} or module not in sys.modules:
+        return module
+    return _exporting_module(module, qualname.partition(".")[0])
+
+
+def with_public_modules(text: str) -> str:
+    """In a repr, write `effactor.ActorRef` for `effactor.actors._ref.ActorRef`, and so on."""
+    if "effactor" not in text:
+        return text
+
+    def public_name(match: re.Match[str]) -> str:
+        module, name = match.groups()
+        return f"{public_module(module, name)}.{name}"
+
+    return _DOTTED_NAME_IN_EFFACTOR.sub(public_name, text)
+
+
+@lru_cache(maxsize=1024)
+def _exporting_module(module: str, name: str) -> str:
+    if module.startswith("effactor_interpreters"):
+        public_package = "effactor.interpreters"
+    else:
+        public_package = module.partition("._")[0]
+    for candidate in ("effactor", public_package):
+        exporter = import_module(candidate)
+        if name not in getattr(exporter, "__all__", ()):
+            continue
+        # Two packages may export different things under one name, such as `pure`.
+        if getattr(getattr(exporter, name), "__module__", None) == module:
+            return candidate
+    return module
