@@ -261,7 +261,7 @@ class Harmful:
 NAMES = st.sampled_from(("str", "int", "list", "dict", "uuid:UUID", "os:system", "", "x" * 9999))
 
 
-@given(st.builds(Encoded, NAMES, st.binary()))
+@given(st.builds(Encoded, NAMES, st.binary(), st.just(())))
 @example(Encoded("list", pickle.dumps(Harmful())))
 @example(Encoded("list", b"[" * 1_000_000))
 @example(Encoded("int", b"9" * 1_000_000))
