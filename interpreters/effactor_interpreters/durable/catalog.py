@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 _EFFACTOR: Final = frozenset({"effactor", "effactor_interpreters"})
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _ABSENT: Final = object()
-_OPEN: Final = (FunctionType, dict)  # shared objects that are searched like global variables
+_SEARCHED: Final = (FunctionType, dict)  # shared objects that are searched like global variables
 _METHOD_KINDS: Final = (
     FunctionType,
     staticmethod,
@@ -79,18 +79,18 @@ class Catalog:
         self._modules = set(modules)
         self._packages = {name.partition(".")[0] for name in modules} - _EFFACTOR
         # Only their public methods are listed, not what their attributes hold.
-        self._opaque_ids = {id(each) for each in shared.values() if type(each) not in _OPEN}
+        self._opaque_ids = {id(value) for value in shared.values() if type(value) not in _SEARCHED}
         self._by_name: dict[str, object] = {}
         self._names: dict[object, str] = {}  # by `_identity`
-        self._own_classes: set[type[Any]] = set()
+        self._user_classes: set[type[Any]] = set()
         self._searched: dict[int, object] = {}  # it keeps the objects, so that no id is used again
         roots = list(bodies)
-        for name, each in shared.items():
-            self._add_methods(name, each)
-            roots.append(each if type(each) in _OPEN else type(each))
+        for name, value in shared.items():
+            self._add_methods(name, value)
+            roots.append(value if type(value) in _SEARCHED else type(value))
         for variables in modules.values():
             # A program may call a method of its argument, whose class it does not mention.
-            roots += [each for each in list(variables.values()) if issubclass(type(each), type)]
+            roots += [value for value in list(variables.values()) if issubclass(type(value), type)]
         self._pending = deque(_Mention(root, None, is_only_called=True) for root in roots)
         while self._pending:
             self._visit(self._pending.popleft())
@@ -105,10 +105,11 @@ class Catalog:
 
     def has_class(self, cls: type[Any]) -> bool:
         """Return whether a class is the user's, and the programs can reach it."""
-        return cls in self._own_classes
+        return cls in self._user_classes
 
     def _add(self, name: str, value: object) -> None:
-        if _identity(self._by_name.setdefault(name, value)) == _identity(value):
+        listed = self._by_name.setdefault(name, value)
+        if _identity(listed) == _identity(value):
             self._names.setdefault(_identity(value), name)
 
     def _add_methods(self, shared_name: str, owner: object) -> None:
@@ -148,16 +149,19 @@ class Catalog:
         elif issubclass(cls, type):
             yield from self._members_of(target)
         elif issubclass(cls, dict | MappingProxyType):
-            for key, each in list(target.items()):
+            for key, item in list(target.items()):
                 yield _Mention(key, None)
-                yield _Mention(each, f"{path}[{key!r}]" if path and type(key) is str else None)
+                if path is not None and type(key) is str:
+                    yield _Mention(item, f"{path}[{key!r}]")
+                else:
+                    yield _Mention(item, None)
         elif issubclass(cls, list | tuple | set | frozenset):
-            yield from (_Mention(each, None) for each in list(target))
+            yield from (_Mention(item, None) for item in list(target))
         elif cls is partial:
             parts = (target.func, target.args, target.keywords)
-            yield from (_Mention(each, None) for each in parts)
+            yield from (_Mention(item, None) for item in parts)
         elif issubclass(cls, Node):  # a program in a variable
-            yield from (_Mention(each, None) for _, each in fields(target) or ())
+            yield from (_Mention(item, None) for _, item in fields(target) or ())
         elif cls is ModuleType:
             yield from self._functions_of(target)
         else:
@@ -170,7 +174,7 @@ class Catalog:
         is_asynchronous = function.__code__.co_flags & (
             inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
         )
-        if is_asynchronous or not self._is_own(function.__globals__.get("__name__")):
+        if is_asynchronous or not self._is_user_module(function.__globals__.get("__name__")):
             return
         yield _Mention(function.__defaults__, None)
         yield _Mention(function.__kwdefaults__, None)
@@ -184,9 +188,9 @@ class Catalog:
             yield from _resolved(read, module, function.__globals__)
 
     def _members_of(self, cls: type[Any]) -> Iterator[_Mention]:
-        if not self._is_own(cls.__module__):
+        if not self._is_user_module(cls.__module__):
             return
-        self._own_classes.add(cls)
+        self._user_classes.add(cls)
         yield from (_Mention(base, None, is_only_called=True) for base in cls.__bases__)
         for name, member in list(vars(cls).items()):
             if name == "__init__":  # it builds no steps, but may keep what the methods call
@@ -202,22 +206,24 @@ class Catalog:
 
     def _functions_of(self, module: ModuleType) -> Iterator[_Mention]:
         """Yield what `getattr(module, name)` is meant to find."""
-        if self._is_own(module.__name__):
-            for name, each in list(vars(module).items()):
-                is_defined_here = type(each) is FunctionType and each.__module__ == module.__name__
+        if self._is_user_module(module.__name__):
+            for name, value in list(vars(module).items()):
+                is_defined_here = (
+                    type(value) is FunctionType and value.__module__ == module.__name__
+                )
                 if is_defined_here and not name.startswith("_"):
-                    yield _Mention(each, None)
+                    yield _Mention(value, None)
 
     def _attributes_of(self, target: object, path: str | None) -> Iterator[_Mention]:
         cls = class_of(target)
         attributes = _variables(target)
         yield _Mention(attributes.get("__wrapped__"), None, is_only_called=True)
-        if cls is SimpleNamespace or self._is_own(cls.__module__):
+        if cls is SimpleNamespace or self._is_user_module(cls.__module__):
             yield _Mention(cls, None, is_only_called=True)
-            for name, each in [*attributes.items(), *(fields(target) or ())]:
-                yield _Mention(each, path and f"{path}.{name}")
+            for name, value in [*attributes.items(), *(fields(target) or ())]:
+                yield _Mention(value, None if path is None else f"{path}.{name}")
 
-    def _is_own(self, module: object) -> bool:
+    def _is_user_module(self, module: object) -> bool:
         """Return whether a module is the user's, and not that of a library."""
         if type(module) is not str:
             return False
@@ -256,20 +262,23 @@ def _defined_name(value: Any) -> str | None:
     """Return the name under which a function or class is defined, if it is still found there."""
     if not issubclass(class_of(value), FunctionType | type):
         return None
-    found: object = sys.modules.get(value.__module__)
+    member: object = sys.modules.get(value.__module__)
     for part in value.__qualname__.split("."):
-        found = _member(found, part)
+        member = _member(member, part)
     name = f"{module_of(value)}:{value.__qualname__}"
-    return name if found is value else None
+    return name if member is value else None
 
 
 def _member(scope: Any, name: str) -> object:
     """Return an attribute of a module or a class; `_ABSENT` for other objects."""
+    if issubclass(type(scope), ModuleType):
+        return _variables(scope).get(name, _ABSENT)
     if not issubclass(type(scope), type):
-        is_module = issubclass(type(scope), ModuleType)
-        return _variables(scope).get(name, _ABSENT) if is_module else _ABSENT
+        return _ABSENT
     member = inspect.getattr_static(scope, name, _ABSENT)
-    return getattr(scope, name) if type(member) in {staticmethod, classmethod} else member
+    if type(member) in {staticmethod, classmethod}:
+        return getattr(scope, name)
+    return member
 
 
 def _resolved(read: GlobalRead, module: str, variables: Mapping[str, object]) -> Iterator[_Mention]:

@@ -32,7 +32,7 @@ _Fate = Literal["returned", "popped", "never read", "used"]
 
 _JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT"})
 _SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN"})
-_LONGEST_WAY: Final = 20  # instructions that are followed; jumps may form a circle
+_MAX_FOLLOWED: Final = 20  # instructions that are followed; jumps may form a circle
 
 
 class Discard(NamedTuple):
@@ -57,7 +57,7 @@ def _fates_in(code: CodeType) -> _Fates:
     read = {name for instruction in instructions for name in _variables_read(instruction)}
 
     def fate(index: int) -> _Fate:
-        for _ in range(_LONGEST_WAY):
+        for _ in range(_MAX_FOLLOWED):
             instruction = instructions[index]
             if instruction.opname in _JUMPS:
                 index = offsets.index(instruction.argval)
@@ -71,15 +71,15 @@ def _fates_in(code: CodeType) -> _Fates:
 
 
 def _passes_on(instruction: dis.Instruction) -> bool:
-    """Tell whether the next instruction decides. A tuple of one is a trailing comma."""
+    """Tell whether the next instruction decides. A stray trailing comma builds a tuple of one."""
     is_single = instruction.opname in {"BUILD_TUPLE", "BUILD_LIST"} and instruction.arg == 1
     return is_single or instruction.opname in _SKIPPED
 
 
 def _variables(instruction: dis.Instruction) -> tuple[str, ...]:
     """List the variables of an instruction: since Python 3.13 some have two."""
-    names: Any = instruction.argval
-    return (names,) if isinstance(names, str) else tuple(names)
+    names: str | tuple[str, ...] = instruction.argval
+    return (names,) if isinstance(names, str) else names
 
 
 def _variables_read(instruction: dis.Instruction) -> tuple[str, ...]:
@@ -114,7 +114,7 @@ class DiscardWatcher:
     def __init__(self) -> None:
         self._suspect: Discard | None = None
         self._storing_frame: FrameType | None = None  # that stores the suspect, and never reads it
-        self._found: Discard | None = None
+        self._discard: Discard | None = None
 
     def built(self, node: object, constructor: FrameType) -> None:
         """Learn of a new node, and the frame of its `__init__`."""
@@ -149,15 +149,15 @@ class DiscardWatcher:
         if frame is None:
             is_discarded = _has_no_other_reference(suspect)
         else:
-            is_discarded = any(each is suspect.program for each in frame.f_locals.values())
-        if is_discarded and self._found is None:
-            self._found = suspect
+            is_discarded = any(value is suspect.program for value in frame.f_locals.values())
+        if is_discarded and self._discard is None:
+            self._discard = suspect
 
-    def found(self) -> Discard | None:
+    def first_discard(self) -> Discard | None:
         """Return a program that was discarded so far. Call it when the program hands over."""
         if self._suspect is not None:
             self._judge_suspect()
-        return self._found
+        return self._discard
 
 
 def _has_no_other_reference(suspect: Discard) -> bool:

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
-from effactor.errors import AskFailed, RunStuck, Undecodable
+from effactor.errors import AskFailed, RunStuck
 from effactor.programs._exits import Died
 from effactor_interpreters.durable.logged_errors import without_secrets
-from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import LOG, error_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.machine import Machine
     from effactor_interpreters.durable.performer import Performer
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.steps import Step
@@ -83,6 +84,18 @@ class StartedRun(NamedTuple):
     has_failed: bool = False
 
 
+class RunSnapshot(NamedTuple):
+    """What is stored of an unfinished run, for a replay that performs nothing.
+
+    Attributes:
+        journal: Its events.
+        signals: The encoded values of signals that have not reached the journal yet.
+    """
+
+    journal: Sequence[Event]
+    signals: Sequence[str] = ()
+
+
 class Engine(Protocol):
     """Stores runs, and performs them while it is open.
 
@@ -146,8 +159,12 @@ class Engine(Protocol):
         """Count the runs in each state."""
         ...
 
-    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
-        """Do `check_run` with each unfinished run; return the errors by id."""
+    async def unfinished_ids(self) -> list[str]:
+        """List the runs that are running or stuck; the oldest first."""
+        ...
+
+    async def snapshot(self, run: str) -> RunSnapshot | None:
+        """Read a run; None if it has ended. Raise `RunStuck` if it cannot be read."""
         ...
 
     async def prune(self, seconds: float, store: Store | None) -> int:
@@ -155,43 +172,26 @@ class Engine(Protocol):
         ...
 
 
-def check_run(
-    run: str,
-    environment: Environment,
-    journal: Sequence[Event],
-    signals: Sequence[str],
-    *,
-    checks_steps: bool,
-) -> Iterator[None]:
-    """Replay a run, and perform nothing. It yields as `Machine.replay` does.
-
-    Args:
-        run: Its id.
-        environment: The code.
-        journal: Its events.
-        signals: The encoded values of signals that have not reached the journal yet.
-        checks_steps: Whether *environment* has all classes of actors, and all handlers.
-
-    Raises:
-        RunStuck: If this code cannot replay it, read one of its signals, or perform an open step.
-    """
-    machine = Machine(run, environment, journal, is_silent=True)
-    try:
-        yield from machine.replay()
-        for body in [*(it.body for it in machine.unread() if it.kind == "signal"), *signals]:
-            environment.programs.values.loads(body)
-        if checks_steps:
-            check_open_steps(machine, environment.performer)
-    except Undecodable as error:
-        raise RunStuck(run, f"it has a signal that it has not received yet: {error}") from None
-    finally:
-        machine.close()
+async def take_turns(slices: Iterator[None], turn: asyncio.Lock) -> None:
+    """Exhaust a replay. The event loop has a turn after each slice, of this one or of another."""
+    while True:
+        async with turn:
+            try:
+                next(slices)
+            except StopIteration:
+                is_finished = True
+            else:
+                is_finished = False
+            await asyncio.sleep(0)
+        if is_finished:
+            return
 
 
 def check_open_steps(machine: Machine, performer: Performer) -> None:
     """Raise `RunStuck` if this deployment lacks what a step needs that an earlier one has begun."""
     for operation in machine.open_operations():
-        if (reason := performer.why_not_performable(operation)) is not None:
+        reason = performer.why_not_performable(operation)
+        if reason is not None:
             raise RunStuck(machine.run, reason)
 
 

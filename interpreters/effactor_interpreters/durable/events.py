@@ -30,7 +30,7 @@ class Event(NamedTuple):
     """Something that has happened to a run.
 
     Attributes:
-        number: Its place in the journal; the start has 0.
+        number: Its index in the journal; the start has 0.
         at: When the program saw it, in seconds since 1970.
         kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
             is a signal of a foreign sender that could not be decoded.
@@ -126,7 +126,7 @@ class Reaction:
         """Decode it; raise `ValueError` if the text is damaged."""
         try:
             parts = from_json(text)
-            entries = [Entry(**each) for each in parts.pop("begun", ())]
+            entries = [Entry(**fields) for fields in parts.pop("begun", ())]
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None

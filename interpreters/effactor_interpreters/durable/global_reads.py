@@ -21,8 +21,12 @@ class GlobalRead(NamedTuple):
 @lru_cache(maxsize=4096)
 def global_reads(code: CodeType) -> tuple[GlobalRead, ...]:
     """List what code reads, also in its lambdas, comprehensions and inner functions."""
-    instructions = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
-    found: list[GlobalRead] = []
+    instructions = [
+        instruction
+        for instruction in dis.get_instructions(code)
+        if instruction.opname != "EXTENDED_ARG"
+    ]
+    reads: list[GlobalRead] = []
     for index, first in enumerate(instructions):
         if first.opname != "LOAD_GLOBAL":
             continue
@@ -31,11 +35,12 @@ def global_reads(code: CodeType) -> tuple[GlobalRead, ...]:
         is_called = any(map(_loads_callee, (first, *attributes)))
         if sys.version_info >= (3, 13) and following.opname == "PUSH_NULL":
             is_called = True  # earlier versions push it before the callee
-        found.append(GlobalRead(first.argval, tuple(each.argval for each in attributes), is_called))
+        names = tuple(attribute.argval for attribute in attributes)
+        reads.append(GlobalRead(first.argval, names, is_called))
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            found += global_reads(constant)
-    return tuple(found)
+            reads += global_reads(constant)
+    return tuple(reads)
 
 
 def _loads_attribute(instruction: dis.Instruction) -> bool:
@@ -45,6 +50,6 @@ def _loads_attribute(instruction: dis.Instruction) -> bool:
 def _loads_callee(instruction: dis.Instruction) -> bool:
     if instruction.opname == "LOAD_METHOD":
         return True
-    # The lowest bit of the argument says so.
+    # The lowest bit of the argument is set if the loaded object is called next.
     has_flag = instruction.opname == "LOAD_GLOBAL" or sys.version_info >= (3, 12)
     return has_flag and bool((instruction.arg or 0) & 1)

@@ -1,4 +1,4 @@
-"""Exceptions for the log. A traceback has their own texts, which may show what no text may."""
+"""Exceptions for the log. A traceback prints their texts, which may contain secrets."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 from effactor._declared import declared_fields
 from effactor._quoting import class_of, error_text, text_of
 
-_DEEPEST: Final = 10
+_MAX_DEPTH: Final = 10
 
 
 def without_secrets(error: BaseException) -> BaseException:
@@ -15,7 +15,9 @@ def without_secrets(error: BaseException) -> BaseException:
 
     The substitute has the same name and frames. Call this where shared objects are named.
     """
-    return _substitute(error, _DEEPEST) if _shows_secret(error, _DEEPEST) else error
+    if _shows_secret(error, _MAX_DEPTH):
+        return _substitute(error, _MAX_DEPTH)
+    return error
 
 
 def _parts(error: BaseException) -> list[BaseException]:
@@ -40,6 +42,7 @@ def _substitute(error: BaseException, depth: int) -> BaseException:
     cls = class_of(error)
     namesake: type[Exception] = type(cls.__name__, (Exception,), {"__module__": cls.__module__})
     substitute = namesake(error_text(error).removeprefix(f"{cls.__name__}: "))
-    if depth > 0 and (parts := _parts(error)):
+    parts = _parts(error)
+    if depth > 0 and parts:
         substitute.__cause__ = _substitute(parts[0], depth - 1)
     return substitute.with_traceback(error.__traceback__)

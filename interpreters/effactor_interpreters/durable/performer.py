@@ -132,7 +132,7 @@ class Performer:
 
     def _raise_if_no_outcome(self, step: Step, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
-        if any(isinstance(each, RunSuspended) for each in causes_of(error)):
+        if any(isinstance(link, RunSuspended) for link in causes_of(error)):
             if self.is_suspending:
                 raise asyncio.CancelledError  # it has waited for another run, and both are left
             raise StepStuck(f"the step `{step.text}` has got no outcome: {error_text(error)}")
@@ -147,7 +147,8 @@ class Performer:
     def _lacks_actor_class(self, operation: Any) -> bool:
         if class_of(operation) not in {Ask, Tell} or not operation.ref.path.startswith(ROOT):
             return False
-        return operation.ref.path.split("/")[2] not in self._system.activations.kinds
+        kind = operation.ref.path.removeprefix(ROOT).partition("/")[0]
+        return kind not in self._system.activations.kinds
 
     def why_not_performable(self, operation: Any) -> str | None:
         """Name the actor, handler or parameter that this code lacks for a step; or None."""
@@ -157,24 +158,28 @@ class Performer:
         if is_effect and not isinstance(operation.effect, tuple(self._handlers)):
             name = class_of(operation.effect).__name__
             return f"it performs the effect {name}; give it a function in handlers="
-        if class_of(operation) is Call and (misfit := why_arguments_do_not_fit(operation)):
-            return f"the arguments of a step do not fit its function: {misfit}"
+        if class_of(operation) is Call:
+            misfit = why_arguments_do_not_fit(operation)
+            if misfit:
+                return f"the arguments of a step do not fit its function: {misfit}"
         return None
 
     def _program(self, step: Step) -> Program[Any, Any]:
-        operation: Any = step.operation
-        kind = class_of(operation)
-        if kind is Perform:
+        operation = step.operation
+        if isinstance(operation, Perform):
             name = f"perform {class_of(operation.effect).__name__}"
             return pure(operation.effect).bind(self._handled).named(name)
-        if kind not in {Ask, Tell, AskEphemeral}:
-            return cast("Program[Any, Any]", operation)
-        options = _with_id(operation.options, step.key)
-        if kind is AskEphemeral:
+        if isinstance(operation, AskEphemeral):
+            options = _with_id(operation.options, step.key)
             return AskEphemeral(operation.actor, operation.message, operation.time_limit, options)
-        if kind is Tell:  # a mailbox dies with the process, so a tell waits until it is handled
+        if isinstance(operation, Tell):
+            # A mailbox dies with the process, so a tell waits until it is handled.
+            options = _with_id(operation.options, step.key)
             return Ask(operation.ref, operation.message, math.inf, options)
-        return Ask(operation.ref, operation.message, operation.time_limit, options)
+        if isinstance(operation, Ask):
+            options = _with_id(operation.options, step.key)
+            return Ask(operation.ref, operation.message, operation.time_limit, options)
+        return cast("Program[Any, Any]", operation)
 
     def _handled(self, effect: Any) -> Program[Any, Any]:
         for kind, function in self._handlers.items():

@@ -48,7 +48,7 @@ class DecodedCall(NamedTuple):
     trace: dict[str, str]
 
 
-class _Known(NamedTuple):
+class _ProgramDefinition(NamedTuple):
     body: Any  # the `function` of its blocks
     signature: inspect.Signature
 
@@ -66,17 +66,19 @@ class Programs:
         check_type(where, "programs", programs, Iterable, "a list of functions with @program")
         self.values: Values = values
         self.users: WeakKeyDictionary[Handle, str] = WeakKeyDictionary()
-        self._known: dict[str, _Known] = {}
-        for each in programs:
-            body = getattr(each, "__effactor_program__", None)
+        self._definitions: dict[str, _ProgramDefinition] = {}
+        for function in programs:
+            body = getattr(function, "__effactor_program__", None)
             if body is None:
                 raise TypeError(
                     f"{where}: programs must be functions with @program, not called, got "
-                    f"{quoted(each)}"
+                    f"{quoted(function)}"
                 )
             name = body.function.__name__
-            known = self._known.setdefault(name, _Known(body, inspect.signature(body.function)))
-            if known.body is not body:
+            definition = self._definitions.setdefault(
+                name, _ProgramDefinition(body, inspect.signature(body.function))
+            )
+            if definition.body is not body:
                 raise ValueError(f"{where}: two programs have the name {name}; rename one")
 
     def call_of(
@@ -94,7 +96,7 @@ class Programs:
         try:
             body = self.values.dumps([seed, list(program.args), program.kwargs, trace or {}])
         except Unencodable as error:
-            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # its place in that list
+            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # [1] is args, [2] kwargs
             raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
         not_default = {
             parameter: value
@@ -115,50 +117,51 @@ class Programs:
                 f"{quoted(program)}; move what surrounds the call into such a function"
             )
         name = program.function.function.__name__
-        known = self._known.get(name)
-        if known is not None and known.body is program.function:
-            return known.signature
+        definition = self._definitions.get(name)
+        if definition is not None and definition.body is program.function:
+            return definition.signature
         way_out = "add it"
-        if known is not None:
+        if definition is not None:
             way_out = "if its cell has run again, make a new Durable with the new function"
-        listed = ", ".join(self._known)
+        listed = ", ".join(self._definitions)
         raise ValueError(f"{where}: {name} is not among the programs ({listed}); {way_out}")
 
     def decode(self, name: str, body: str) -> DecodedCall:
         """Decode a stored call; raise `ValueError` with the reason if this code cannot run it."""
-        known = self._known.get(name)
-        if known is None:
+        definition = self._definitions.get(name)
+        if definition is None:
             raise ValueError(f"its program {name} is not among the programs; add it")
         parts = self.values.loads(body)
-        if class_of(parts) is not list or [*map(class_of, parts)] != [str, list, dict, dict]:
+        is_list = class_of(parts) is list
+        if not is_list or [class_of(part) for part in parts] != [str, list, dict, dict]:
             raise ValueError("it was not started by Durable.start; cancel it by force")
         seed, args, kwargs, trace = parts
         try:
-            known.signature.bind(*args, **kwargs)
+            definition.signature.bind(*args, **kwargs)
         except TypeError as error:
             way_out = "keep its parameters, and give a new one a default"
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return DecodedCall(seed, Block(known.body, tuple(args), kwargs), trace)
+        return DecodedCall(seed, Block(definition.body, tuple(args), kwargs), trace)
 
     def functions(self) -> list[Callable[..., Any]]:
         """Return the generator functions of the programs."""
-        return [known.body.function for known in self._known.values()]
+        return [definition.body.function for definition in self._definitions.values()]
 
     def modules(self) -> dict[str, dict[str, Any]]:
         """Return the globals of the modules of the programs, and of those that these import."""
-        found: dict[str, dict[str, Any]] = {}
-        bodies = [known.body for known in self._known.values()]
+        globals_by_module: dict[str, dict[str, Any]] = {}
+        bodies = [definition.body for definition in self._definitions.values()]
         while bodies:
             function = inspect.unwrap(bodies.pop().function)
             module = importable_module(function.__module__)
-            if module not in found:
-                found[module] = function.__globals__
+            if module not in globals_by_module:
+                globals_by_module[module] = function.__globals__
                 bodies += [
-                    each.__effactor_program__
-                    for each in function.__globals__.values()
-                    if class_of(each) is FunctionType and hasattr(each, "__effactor_program__")
+                    value.__effactor_program__
+                    for value in function.__globals__.values()
+                    if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
                 ]
-        return found
+        return globals_by_module
 
 
 def _text_of(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:

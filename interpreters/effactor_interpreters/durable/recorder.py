@@ -39,11 +39,11 @@ class Difference(NamedTuple):
 
     def describe(self) -> str:
         """Say it in a sentence, with the way out."""
-        place = f"at position {self.position} " if self.position else ""
-        return f"{place}its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
+        where = f"at position {self.position} " if self.position else ""
+        return f"{where}its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
 
 
-class _Start(NamedTuple):
+class _BranchStart(NamedTuple):
     """The first entry of a branch, without its position."""
 
     name: str
@@ -125,7 +125,7 @@ class Recorder:
         return [name for reaction in self._reactions_with("patches") for name in reaction.patches]
 
     @cached_property
-    def _branch_starts(self) -> set[_Start]:
+    def _branch_starts(self) -> set[_BranchStart]:
         reactions = self._reactions_with("branch")
         entries = (entry for reaction in reactions for entry in reaction.begun.values())
         return {_start_of(entry) for entry in entries if entry.branch}
@@ -133,16 +133,20 @@ class Recorder:
     def _reactions_with(self, name: str) -> Iterator[Reaction]:
         """Decode only the few reactions that may have a field of this name."""
         marker = f'"{name}":'
-        return (Reaction.loads(it.reaction) for it in self._journal if marker in it.reaction)
+        return (
+            Reaction.loads(event.reaction) for event in self._journal if marker in event.reaction
+        )
 
     # ------------------------------------------------------------ the comparison
 
-    def difference(self, texts: Callable[[str], str], does: Callable[[], str]) -> Difference | None:
+    def difference(
+        self, texts: Callable[[str], str], behavior: Callable[[], str]
+    ) -> Difference | None:
         """Compare the finished reaction with the stored one.
 
         Args:
             texts: Returns the text of what has begun at a position.
-            does: Says what the program does now, such as "waits for signal 'go'".
+            behavior: Says what the program does now, such as "waits for signal 'go'".
         """
         stored = self.stored
         found = self.found
@@ -152,10 +156,10 @@ class Recorder:
         is_new = stored is _NO_REACTION and not self._event.is_settled
         if is_new or stored == found:
             return None
-        return next(self._differences(texts, does), None)
+        return next(self._differences(texts, behavior), None)
 
     def _differences(
-        self, texts: Callable[[str], str], does: Callable[[], str]
+        self, texts: Callable[[str], str], behavior: Callable[[], str]
     ) -> Iterator[Difference]:
         stored = self.stored
         found = self.found
@@ -165,14 +169,14 @@ class Recorder:
             waits = "does not wait for that" if found.was_ignored else "still waits for that"
             yield Difference(event.key, f"the end of `{event.what}`", waits)
         for position, entry in found.begun.items():
-            had = stored.begun.get(position)
-            if had is None and is_settled:
+            stored_entry = stored.begun.get(position)
+            if stored_entry is None and is_settled:
                 yield Difference(position, self._instead_of(position), f"begins `{entry.text}`")
-            elif had is not None and had is not entry:
-                yield _changed(had, entry)
-        for position, had in stored.begun.items():
+            elif stored_entry is not None and stored_entry is not entry:
+                yield _changed(stored_entry, entry)
+        for position, stored_entry in stored.begun.items():
             if position not in found.begun:
-                yield Difference(position, f"`{had.text}`", does())
+                yield Difference(position, f"`{stored_entry.text}`", behavior())
         for position in sorted(set(stored.cancelled) - set(found.cancelled)):
             yield Difference(position, f"cancelled `{texts(position)}`", "does not cancel it")
         for position, number in stored.received.items():
@@ -182,11 +186,11 @@ class Recorder:
         if not is_settled:
             return
         for position in sorted(set(found.cancelled) - set(stored.cancelled)):
-            yield Difference(position, f"`{texts(position)}`", f"cancels it, and {does()}")
+            yield Difference(position, f"`{texts(position)}`", f"cancels it, and {behavior()}")
         for position in sorted(found.received.keys() - stored.received.keys()):
             yield Difference(position, "a wait without a signal", "gives it one")
         if found.has_ended != stored.has_ended:
-            yield Difference("", "an end" if stored.has_ended else "no end", does())
+            yield Difference("", "an end" if stored.has_ended else "no end", behavior())
 
     def _instead_of(self, position: str) -> str:
         """Name what the journal has in the same branch, such as a pause, where this is missing."""
@@ -211,5 +215,5 @@ def _is_same(stored: Entry, found: Entry) -> bool:
     return has_same_name and is_same_digest(stored.digest, found.digest)
 
 
-def _start_of(entry: Entry) -> _Start:
-    return _Start(entry.name, entry.digest, entry.branch)
+def _start_of(entry: Entry) -> _BranchStart:
+    return _BranchStart(entry.name, entry.digest, entry.branch)

@@ -56,10 +56,10 @@ _INSTEAD: Final = (
     "handler or free_call"
 )
 _LISTED_WAITS: Final = 20
-_KEY_SEED: Final = 8  # characters of the seed in the key of a step
+_SEED_LENGTH_IN_KEY: Final = 8  # characters of the seed in the key of a step
 
 
-class _Open(NamedTuple):
+class _OpenRequest(NamedTuple):
     """A step, or a wait for a signal, that has no outcome yet."""
 
     request: Request
@@ -120,7 +120,7 @@ class Requests:
         self._recorder = recorder
         self._values = values
         self._carrier = carrier
-        self._open: dict[str, _Open] = {}  # by position
+        self._open: dict[str, _OpenRequest] = {}  # by position
         self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
         self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
         self._unread: dict[str, deque[Event]] = {}  # by the name of the signal
@@ -152,7 +152,7 @@ class Requests:
 
     def operations(self) -> list[Any]:
         """List the operations of the open steps and waits."""
-        return [each.request.operation for each in self._open.values()]
+        return [waiting.request.operation for waiting in self._open.values()]
 
     def unread_signals(self) -> list[Event]:
         """Return the signals that the program has not received, the oldest first."""
@@ -160,7 +160,7 @@ class Requests:
 
     def waits(self) -> list[Wait]:
         """Say what the program waits for; at most 20 things."""
-        entries = (each.entry for each in self._open.values())
+        entries = (waiting.entry for waiting in self._open.values())
         waits = (Wait(entry.position, entry.kind, entry.text) for entry in entries)
         return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
 
@@ -237,6 +237,7 @@ class Requests:
         elif kind is operations.Now:
             request.answer(datetime.fromtimestamp(self._run.event.at, UTC))
         elif kind is operations.Random:
+            # A float has 53 bits of precision, and a draw has 128.
             request.answer((self._draw(branch, positions.RANDOM) >> 75) / 2**53)
         elif kind is operations.Uuid:
             request.answer(UUID(int=self._draw(branch, positions.UUID), version=4))
@@ -276,15 +277,16 @@ class Requests:
 
         def described(entry: Entry) -> Entry:
             arguments = shown_arguments(operation)
-            seed = self.restart_seed[:_KEY_SEED]
+            seed = self.restart_seed[:_SEED_LENGTH_IN_KEY]
             return entry._replace(text=request.describe(), arguments=arguments, seed=seed)
 
         entry = self._numbered(branch, "step", identity.name, digest=digest)
         entry = self._recorder.begin(entry, described)
         position = entry.position
-        key = f"{self._run.run}/{entry.seed or self.first_seed[:_KEY_SEED]}/{position}"
+        key_seed = entry.seed or self.first_seed[:_SEED_LENGTH_IN_KEY]
+        key = f"{self._run.run}/{key_seed}/{position}"
         trace = {} if self._carrier is None else self._carrier.headers()
-        self._open[position] = _Open(request, entry)
+        self._open[position] = _OpenRequest(request, entry)
         self._new_steps[position] = Step(position, key, operation, entry.text, trace)
         request.began = identity.name, self._run.event.at
         request.is_interruptible = class_of(operation) is not Tell
@@ -311,7 +313,15 @@ class Requests:
             entry = self._numbered(branch, "sleep", "sleep", text=request.describe())
         position = self._recorder.begin(entry).position
         due = self._run.event.at + sleep.seconds
-        timer = RunTimer(position, position, sleep.seconds, due, False, request.answer, self.timers)  # noqa: FBT003
+        timer = RunTimer(
+            key=position,
+            position=position,
+            seconds=sleep.seconds,
+            due=due,
+            is_timeout=False,
+            fire=request.answer,
+            timers=self.timers,
+        )
         self.timers.add(timer)
 
         def cancel() -> None:
@@ -325,7 +335,7 @@ class Requests:
         name: str = request.operation.name
         entry = self._numbered(branch, "signal", f"signal {name}", text=request.describe())
         position = self._recorder.begin(entry).position
-        self._open[position] = _Open(request, entry)
+        self._open[position] = _OpenRequest(request, entry)
         self._waiters.setdefault(name, {})[position] = None
 
         def cancel() -> None:
@@ -357,7 +367,15 @@ class Requests:
         """Begin a timeout."""
         key = branch.take_marked(positions.TIMEOUT)
         due = self._run.event.at + seconds
-        timer = RunTimer(key, branch.next_position, seconds, due, True, expire, self.timers)  # noqa: FBT003
+        timer = RunTimer(
+            key=key,
+            position=branch.next_position,
+            seconds=seconds,
+            due=due,
+            is_timeout=True,
+            fire=expire,
+            timers=self.timers,
+        )
         self.timers.add(timer)
         return timer
 

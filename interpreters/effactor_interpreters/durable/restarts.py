@@ -38,10 +38,10 @@ if TYPE_CHECKING:
     from effactor.errors import Timeout
     from effactor_interpreters.durable.events import Entry
 
-_REMEMBERED: Final = 100  # errors; a run that retries for weeks must not keep them all
+_MAX_ERRORS: Final = 100  # errors; a run that retries for weeks must not keep them all
 _LONGEST_CHAIN: Final = 50
-_LISTED: Final = 5
-_NUMBERED: Final = 20
+_MAX_LISTED_STEPS: Final = 5
+_MAX_NUMBERED_STEPS: Final = 20
 
 
 @final
@@ -62,9 +62,9 @@ class FailureOrigins:
     def step_failed(self, error: object, number: int) -> None:
         """Note the error of a step, with the number of its event."""
         self._last_failed_event = number
-        for each in causes_of(error):
-            self._origins.pop(id(each), None)  # equal constants are one object
-            self._remember(each, FailurePoint(number, is_in_body=False))
+        for cause in causes_of(error):
+            self._origins.pop(id(cause), None)  # equal constants are one object
+            self._remember(cause, FailurePoint(number, is_in_body=False))
 
     def timed_out(self, error: Timeout, number: int) -> None:
         """Note the error of a timeout, with the number of the event at which that has fired."""
@@ -81,16 +81,17 @@ class FailureOrigins:
 
     def _remember(self, error: object, point: FailurePoint) -> None:
         self._origins[id(error)] = _Origin(error, point)
-        if len(self._origins) > _REMEMBERED:
+        if len(self._origins) > _MAX_ERRORS:
             del self._origins[next(iter(self._origins))]
 
     def point_of(self, error: object, last_event: int) -> FailurePoint:
         """Say where the error with which the run has ended has come from."""
-        origins = [self._origins.get(id(each)) for each in causes_of(error)]
+        origins = [self._origins.get(id(cause)) for cause in causes_of(error)]
         for origin in origins:
             if origin is not None and not origin.point.is_in_body:
                 return origin.point
-        if (first_raised := origins[-1]) is not None:
+        first_raised = origins[-1]
+        if first_raised is not None:
             return first_raised.point
         # A failure that the program has made, perhaps from that of a step.
         if self._last_failed_event is not None:
@@ -159,32 +160,36 @@ def plan_restart(
         )
     reactions = [Reaction.loads(event.reaction) for event in events]
     # Only unread signals follow the event at which the program has ended.
-    after_last = max(number for number, each in enumerate(reactions) if each.has_ended) + 1
+    after_last = max(number for number, reaction in enumerate(reactions) if reaction.has_ended) + 1
     failure = FailurePoint(*json.loads(end.detail))
     failure_cut = failure.number + 1 if failure.is_in_body else failure.number
     cut = failure_cut if at is None else min(at, after_last)
 
     # If the program itself has failed, all that it did in that reaction is cut off, too.
     cuts_reaction = cut == after_last or (cut == failure_cut and failure.is_in_body)
-    passed = _steps_in(reactions[cut - 1 if cuts_reaction else cut :])
-    if passed and at is None:
-        raise ValueError(_refusal(run, passed, events, cut))
+    first_cut_reaction = cut - 1 if cuts_reaction else cut
+    later_steps = _steps_in(reactions[first_cut_reaction:])
+    if later_steps and at is None:
+        raise ValueError(_refusal(run, later_steps, events, cut))
     kept = reactions[:cut]
-    reopened = {cut - 1} if cuts_reaction else set[int]()
+    reopened: set[int] = set()
     if cuts_reaction:
+        reopened.add(cut - 1)
         kept[-1] = Reaction(seeds=kept[-1].seeds)
 
     what = f"restart after {end.what}"
-    if passed:
-        what += f", and after {_listed(passed)}"
+    if later_steps:
+        what += f", and after {_listed(later_steps)}"
     added = [Event(cut, now, "restart", what=what, body=end.body, detail=seed)]
     begun_at = {position: n for n, reaction in enumerate(kept) for position in reaction.begun}
     for event in events[cut:]:
         is_outcome = event.kind == "step" and event.key in begun_at
         has_succeeded = is_outcome and event.detail == SUCCEEDED
         if event.kind == "signal" or (has_succeeded and at is None):
-            again = event._replace(number=cut + len(added), at=now, reaction="{}", is_settled=False)
-            added.append(again)
+            repeated = event._replace(
+                number=cut + len(added), at=now, reaction="{}", is_settled=False
+            )
+            added.append(repeated)
         elif is_outcome and event.detail != UNANSWERED:
             number = begun_at[event.key]
             reopened.add(number)
@@ -204,22 +209,24 @@ def _steps_in(reactions: Sequence[Reaction]) -> list[Entry]:
 
 
 def _listed(steps: list[Entry]) -> str:
-    texts = [f"`{entry.text}`" for entry in steps[:_LISTED]]
-    if len(steps) > _LISTED:
-        texts.append(f"{len(steps) - _LISTED} more")
+    texts = [f"`{entry.text}`" for entry in steps[:_MAX_LISTED_STEPS]]
+    if len(steps) > _MAX_LISTED_STEPS:
+        texts.append(f"{len(steps) - _MAX_LISTED_STEPS} more")
     return ", ".join(texts)
 
 
 def _numbered(events: Sequence[Event]) -> str:
     """List the last steps with their numbers: on Temporal, no command shows them."""
-    steps = [event for event in events if event.kind == "step"][-_NUMBERED:]
-    return ", ".join(f"{it.detail} `{it.what}` (at={it.number})" for it in steps) or "none"
+    steps = [event for event in events if event.kind == "step"][-_MAX_NUMBERED_STEPS:]
+    if not steps:
+        return "none"
+    return ", ".join(f"{step.detail} `{step.what}` (at={step.number})" for step in steps)
 
 
-def _refusal(run: str, passed: list[Entry], events: Sequence[Event], cut: int) -> str:
+def _refusal(run: str, later_steps: list[Entry], events: Sequence[Event], cut: int) -> str:
     return (
         f"restart: the run {quoted(run)} has failed at event {cut}, and has then performed "
-        f"{_listed(passed)}, which may have undone earlier steps; choose the place with at=: each "
+        f"{_listed(later_steps)}, which may have undone earlier steps; choose the event with at=: each "
         "step from that number on is performed again with a new key, also one that has succeeded, "
         f"and at={events[-1].number} repeats none; its last steps are {_numbered(events)}"
     )

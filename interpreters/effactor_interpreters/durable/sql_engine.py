@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._exits import Interrupted
-from effactor_interpreters.durable.driver import Driver, ResumeLimits, take_turns
-from effactor_interpreters.durable.engine import check_run, not_failed, not_open
+from effactor_interpreters.durable.driver import Driver, ResumeLimits
+from effactor_interpreters.durable.engine import RunSnapshot, not_failed, not_open
 from effactor_interpreters.durable.journal import Journal
 from effactor_interpreters.durable.machine import Ending
 from effactor_interpreters.durable.performer import LOG
@@ -91,7 +91,7 @@ class SqlEngine:
             if self._database.own(self._wake):
                 self._is_owner = True
                 return
-            if not attempt:
+            if attempt == 0:
                 LOG.warning("another Durable owns the runs of %s; waiting for it", path)
             await asyncio.sleep(POLL_INTERVAL)
         reason = "another Durable owns its runs; end it, or do not enter this one to send signals"
@@ -143,7 +143,8 @@ class SqlEngine:
 
     def machines(self) -> list[Machine]:
         """List the runs that are in memory."""
-        return [it.machine for it in list(self._drivers.values()) if it.machine is not None]
+        machines = [driver.machine for driver in list(self._drivers.values())]
+        return [machine for machine in machines if machine is not None]
 
     # ------------------------------------------------------------ drivers
 
@@ -172,7 +173,8 @@ class SqlEngine:
         driver = self._drivers.pop(run)
         del self._driver_tasks[driver]
         driver.finished(task)
-        if driver.was_woken and self._is_driving:  # too late for it: by a restart, for example
+        # An item has reached the inbox too late for the ended driver: a restart, for example.
+        if driver.was_woken and self._is_driving:
             self._drive(run, Driver.resume)
 
     async def _resume_alone(self, turn: asyncio.Lock, driver: Driver) -> str:
@@ -208,7 +210,8 @@ class SqlEngine:
 
     async def start(self, run: str, call: ProgramCall) -> StartedRun:
         """Start a run, unless this id has one."""
-        if not self._is_owner:  # while it suspends its runs, the next owner gets a new one
+        # An owner that is suspending its runs still stores a new one, for the next owner.
+        if not self._is_owner:
             raise not_open("start")
         context = self._context.copy()
         for variable, value in self._environment.system.carrier.capture().items():
@@ -233,7 +236,8 @@ class SqlEngine:
             return await self._drive(run, Driver.resume).result()
         while True:
             status = await self.journal.status(run)
-            if (body := await self.journal.exit_body(run)) is not None:
+            body = await self.journal.exit_body(run)
+            if body is not None:
                 return body
             if self._is_owner:
                 raise RunSuspended(run)
@@ -288,25 +292,18 @@ class SqlEngine:
         """Count the runs in each state."""
         return await self.journal.counts()
 
-    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
-        """Replay the unfinished runs; return the errors by id."""
-        stuck: dict[str, RunStuck] = {}
-        for run in await self.journal.unfinished():
-            try:
-                await self._check(run.id, checks_steps=checks_steps)
-            except RunStuck as error:
-                stuck[run.id] = error
-            except LookupError:
-                continue  # it has ended, and was pruned
-        return stuck
+    async def unfinished_ids(self) -> list[str]:
+        """List the runs that are running or stuck; the oldest first."""
+        return [run.id for run in await self.journal.unfinished()]
 
-    async def _check(self, run: str, *, checks_steps: bool) -> None:
+    async def snapshot(self, run: str) -> RunSnapshot | None:
+        """Read a run; None if it has ended."""
         # The inbox first: a signal that the owner takes meanwhile is then among the events.
         signals = [item.body for item in await self.journal.inbox(run) if item.kind == "signal"]
         events = (await self.journal.events(run)).events
-        if not events or events[-1].kind != "end":
-            slices = check_run(run, self._environment, events, signals, checks_steps=checks_steps)
-            await take_turns(slices, asyncio.Lock())
+        if events and events[-1].kind == "end":
+            return None
+        return RunSnapshot(events, signals)
 
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Delete old ended runs, and old replies in *store*; return the number of runs."""

@@ -29,7 +29,7 @@ class Step(NamedTuple):
     """A step that an engine is to perform.
 
     Attributes:
-        position: Its place in the run.
+        position: Where it has begun; see `positions`.
         key: The idempotency key: run, seed and position.
         operation: What to perform.
         text: For readers.
@@ -99,18 +99,21 @@ def _bound(invocation: _Invocation) -> inspect.BoundArguments | None:
 
 def _identify_invocation(verb: str, invocation: _Invocation, values: Values) -> Identity:
     function, args, kwargs = invocation
-    if kwargs and (bound := _bound(invocation)) is not None:
+    bound = _bound(invocation) if kwargs else None
+    if bound is not None:
         # As positions, so that neither the spelling nor the name of a parameter counts.
         args = bound.args
         kwargs = bound.kwargs
     arguments = [args, kwargs] if kwargs else args
-    if (shared_as := values.shared_name(function)) is not None:
+    shared_as = values.shared_name(function)
+    if shared_as is not None:
         return Identity(f"{verb} {shared_as}", arguments)
     name = getattr(function, "__name__", None)
     if not isinstance(name, str) or name == "<lambda>":
         # No name says what it does. So it must be a value, or the digest refuses it.
         return Identity(f"{verb} {class_of(function).__name__}", [arguments, function])
-    if (owner := values.shared_name(getattr(function, "__self__", function))) is not None:
+    owner = values.shared_name(getattr(function, "__self__", function))
+    if owner is not None:
         name = f"{owner}.{name}"
     return Identity(f"{verb} {name}", arguments)
 
@@ -144,11 +147,11 @@ STEPS: Final[dict[type[Any], Callable[[Any, Values], Identity]]] = {
     AskEphemeral: _identify_ephemeral_ask,
     Call: _identify_call,
     Perform: _identify_effect,
-    Publish: lambda it, _: Identity(f"publish {it.topic.name}", [it.message, it.key]),
-    Subscribers: lambda it, _: Identity(f"subscribers of {it.topic.name}", None),
-    Lookup: lambda it, _: Identity(f"look up {it.path}", None),
-    Stop: lambda it, _: Identity(f"stop {it.ref.path}", it.mode),
-    Join: lambda it, _: Identity(f"join {it.ref.path}", None),
+    Publish: lambda step, _: Identity(f"publish {step.topic.name}", [step.message, step.key]),
+    Subscribers: lambda step, _: Identity(f"subscribers of {step.topic.name}", None),
+    Lookup: lambda step, _: Identity(f"look up {step.path}", None),
+    Stop: lambda step, _: Identity(f"stop {step.ref.path}", step.mode),
+    Join: lambda step, _: Identity(f"join {step.ref.path}", None),
 }
 """For each class of operation that is a step, the function that identifies one."""
 
@@ -169,7 +172,9 @@ def why_arguments_do_not_fit(call: Call[Any]) -> str:
 
 def is_immutable(arguments: Any) -> bool:
     """Tell quickly whether arguments are of the commonest kinds that no step can change."""
-    return class_of(arguments) is tuple and all(class_of(each) in _ATOMS for each in arguments)
+    return class_of(arguments) is tuple and all(
+        class_of(argument) in _ATOMS for argument in arguments
+    )
 
 
 def shown_arguments(operation: Any) -> dict[str, str]:
@@ -190,4 +195,5 @@ def _named_arguments(operation: Any) -> dict[str, Any]:
     invocation = _unwrapped(operation.function, operation.args, operation.kwargs)
     if (bound := _bound(invocation)) is not None:
         return bound.arguments
-    return {str(index): each for index, each in enumerate(invocation.args)} | invocation.kwargs
+    positional = {str(index): argument for index, argument in enumerate(invocation.args)}
+    return positional | invocation.kwargs

@@ -1,4 +1,4 @@
-"""`Timers`: the open sleeps, pauses and timeouts of one run.
+"""`RunTimers`: the open sleeps, pauses and timeouts of one run.
 
 Lengths are not stored. An open timer has the length in the current code, counted from the event at
 which it began. One that has fired stays fired.
@@ -83,7 +83,8 @@ class RunTimers:
 
     def remove(self, timer: RunTimer) -> None:
         """Close a timer, unless it is closed."""
-        if self._open.pop(timer.key, None) is not None and timer.is_timeout:
+        was_open = self._open.pop(timer.key, None) is not None
+        if was_open and timer.is_timeout:
             self._timeouts[timer.position].remove(timer)
             if not self._timeouts[timer.position]:
                 del self._timeouts[timer.position]
@@ -107,12 +108,12 @@ class RunTimers:
 
     def due_by(self, now: float) -> list[RunTimer]:
         """List the timers that are due, the earliest first. They stay open."""
-        found: list[_Queued] = []
+        due_timers: list[_Queued] = []
         while (due := self.next_due()) is not None and due <= now:
-            found.append(heapq.heappop(self._heap))
-        for queued in found:
+            due_timers.append(heapq.heappop(self._heap))
+        for queued in due_timers:
             heapq.heappush(self._heap, queued)
-        return [queued.timer for queued in found]
+        return [queued.timer for queued in due_timers]
 
     def rank_of(self, timeout: RunTimer) -> TimeoutRank:
         """Say which of the open timeouts at its position this one is."""
@@ -131,7 +132,9 @@ class RunTimers:
         if len(siblings) == stored.total:
             return siblings[stored.rank]
         equally_long = [timer for timer in siblings if timer.seconds == stored.seconds]
-        return (equally_long or siblings)[-1]
+        if equally_long:
+            return equally_long[-1]
+        return siblings[-1]
 
     def waits(self) -> Iterator[Wait]:
         """List the open timers for readers."""

@@ -85,7 +85,8 @@ class Travel:
         with self._values.naming_shared():
             try:
                 step = expect_dict(decoded)
-                kind = expect(expect_list(list(step), 1)[0], str)
+                [only_key] = expect_list(list(step), 1)
+                kind = expect(only_key, str)
                 content = expect_dict(step[kind])
                 self._check(kind, content)
             except RefusedPart as refusal:
@@ -108,13 +109,13 @@ class Travel:
         """Return what `to_parts` was given."""
         if len(parts) == 1:
             name = expect(parts[0], str)
-            found = self._catalog.find(name)
-            if found is None:
+            listed = self._catalog.find(name)
+            if listed is None:
                 way_out = "keep it in their code until its steps have ended"
                 raise RefusedPart(
                     f"the programs of this worker do not use {quoted(name)}; {way_out}"
                 )
-            return found
+            return listed
         function: Any
         function, args, keywords = expect_list(parts, 3)
         self._check_function(function)
@@ -148,7 +149,7 @@ class Travel:
     def _check_function(self, function: Any) -> None:
         while class_of(function) is partial and not self._is_known(function):
             function = function.func
-        # An object with a `__call__`, such as a dataclass, travels as a value.
+        # An object with a `__call__`, such as a dataclass, is encoded as a value.
         is_allowed = self._is_known(function) or self._catalog.has_class(class_of(function))
         if not is_allowed or not callable(function):
             raise RefusedPart(_NOT_LISTED)

@@ -4,12 +4,12 @@ A run is a workflow, and a step is an activity. **The commands of the workflow f
 history alone, never from the user's code**, or an added timeout would break the history. So the
 workflow runs no program. It collects news, asks for a decision about them, and obeys it:
 
-* `ledger` has news and decisions, and adds them up to the journal.
+* `workflow_state` has news and decisions, and adds them up to the journal.
 * `workflow` gets each decision from a local activity, whose result Temporal stores as a marker in
   one commit with the steps that it starts. That is the write-ahead.
 * `decider` feeds the machine, on the event loop of the actor system.
 * `worker` and `step_activity` run in a thread of their own, which a blocking step does not stop.
-* `history` reads the same ledger from outside: for `check`, `restart` and other workers.
+* `history` reads the same state from outside: for `check`, `restart` and other workers.
 * `engine` is the client's side.
 
 If the code of a worker does not fit, nothing is stored, and the workflow asks all workers for the

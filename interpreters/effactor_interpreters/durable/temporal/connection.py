@@ -42,13 +42,15 @@ class TemporalConnection:
             self._client = where
             host = where.service_client.config.target_host.rpartition("@")[2]
             namespace = where.namespace
-        elif queue is None and (found := _URL.fullmatch(where)):
-            host, namespace, queue = found.groups()
-        else:  # it may have a password, so it is not shown
-            raise ValueError(
-                'Durable: where must be "temporal://host:7233/namespace/queue"; for TLS and keys, '
-                "pass a temporalio Client, and queue="
-            )
+        else:
+            match = _URL.fullmatch(where)
+            if match is None or queue is not None:
+                # The URL may have a password, so it is not shown.
+                raise ValueError(
+                    'Durable: where must be "temporal://host:7233/namespace/queue"; for TLS and '
+                    "keys, pass a temporalio Client, and queue="
+                )
+            host, namespace, queue = match.groups()
         self._host = host
         self.namespace: Final[str] = namespace
         self.queue: Final[str] = queue

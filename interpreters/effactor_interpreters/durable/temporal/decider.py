@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
-from effactor_interpreters.durable.driver import take_turns
+from effactor_interpreters.durable.engine import take_turns
 from effactor_interpreters.durable.events import Event, Reaction
 from effactor_interpreters.durable.machine import Machine
 from effactor_interpreters.durable.performer import StepOutcome
@@ -46,13 +46,13 @@ if TYPE_CHECKING:
 
 _MAX_LOSSES: Final = 5
 # Bytes of the steps in flight. Temporal takes 2,000 activities, and 4 MiB of commands at once.
-_ROOM: Final = 1_800_000
+_MAX_BYTES_IN_FLIGHT: Final = 1_800_000
 _MAX_TIMER_DELAYS: Final = 100  # decisions with new steps, for which a due timer waits
-_DOWNTIME: Final = 10.0  # seconds after which a step or an outcome counts as left over from one
+_DOWNTIME: Final = 10.0  # seconds after which a step or an outcome is taken to predate a downtime
 # Seconds until a held timer is looked at again. Each look adds events to the history.
 _SHORTEST_HOLD: Final = 0.1
 _LONGEST_HOLD: Final = 30.0
-_REMEMBERED: Final = 1000  # errors of steps, for their frames
+_MAX_ERRORS: Final = 1000  # errors of steps, for their frames
 
 
 @final
@@ -81,7 +81,7 @@ class WorkerState:
     def remember_error(self, key: str, error: BaseException) -> None:
         """Keep the error of a step until its outcome is fed, which another worker may do."""
         self.errors[key] = error
-        if len(self.errors) > _REMEMBERED:
+        if len(self.errors) > _MAX_ERRORS:
             del self.errors[next(iter(self.errors))]
 
 
@@ -110,56 +110,56 @@ class Decider:
             self.machine.close()
         self.machine = None
 
-    async def decide(self, ledger: Ledger, now: float) -> Decision:
-        """Decide about all news of a ledger, or raise `RunStuck`."""
+    async def decide(self, state: Ledger, now: float) -> Decision:
+        """Decide about all news of a workflow, or raise `RunStuck`."""
         try:
-            machine = await self.feed(ledger, now)
-            is_held = await self._are_timers_held(machine, ledger, now)
+            machine = await self.feed(state, now)
+            is_held = await self._are_timers_held(machine, state, now)
             if not is_held:
                 for timer in machine.timers.due_by(now):
                     machine.fire(timer, now)
-            decision = self._conclude(machine, ledger, now, is_held=is_held)
+            decision = self._conclude(machine, state, now, is_held=is_held)
         except BaseException:
             self.close()
             raise
-        self._decisions = ledger.decisions + 1
+        self._decisions = state.decisions + 1
         self._decided_at = now
         return decision
 
     # ------------------------------------------------------------ news
 
-    async def feed(self, ledger: Ledger, now: float) -> Machine:
+    async def feed(self, state: Ledger, now: float) -> Machine:
         """Bring the machine up to date with the journal and the news, or raise `RunStuck`."""
         machine = self.machine
         self._sources = {}
-        if machine is None or not self._is_up_to_date(ledger):
-            machine = await self._replayed(ledger, now)
-        for news_id, news in ledger.inbox.items():
+        if machine is None or not self._is_up_to_date(state):
+            machine = await self._replayed(state, now)
+        for news_id, news in state.inbox.items():
             number = machine.next_number
             if isinstance(news, SignalNews):
                 machine.signal(news.name, news.body, now, is_foreign=news.is_foreign)
             elif isinstance(news, CancelNews):
                 machine.cancel(now)
-            elif isinstance(news, StepNews) and _is_outcome(ledger, news):
+            elif isinstance(news, StepNews) and _is_outcome(state, news):
                 self._complete(machine, news, now)
             if machine.next_number > number:
                 self._sources[number] = news_id
         self._update_steps(machine)
         for step in self._steps.values():
-            if step.position in ledger.inbox:
-                self._check_repetition(step, ledger)
+            if step.position in state.inbox:
+                self._check_repetition(step, state)
         return machine
 
-    def _is_up_to_date(self, ledger: Ledger) -> bool:
-        if ledger.last is None or START in ledger.inbox:
+    def _is_up_to_date(self, state: Ledger) -> bool:
+        if state.last is None or START in state.inbox:
             return False
-        return ledger.decisions == self._decisions and ledger.last.at == self._decided_at
+        return state.decisions == self._decisions and state.last.at == self._decided_at
 
-    async def _replayed(self, ledger: Ledger, now: float) -> Machine:
+    async def _replayed(self, state: Ledger, now: float) -> Machine:
         self.close()
         self._steps = {}
-        journal = ledger.journal
-        start = ledger.inbox.get(START)
+        journal = state.journal
+        start = state.inbox.get(START)
         if isinstance(start, StartNews):
             journal = [Event(0, now, "start", start.name, body=start.body)]
             self._sources[0] = START
@@ -176,21 +176,24 @@ class Decider:
 
     def _update_steps(self, machine: Machine) -> None:
         machine.take_cancelled()
-        self._steps = {it: step for it, step in self._steps.items() if machine.is_open(it)}
+        self._steps = {
+            position: step for position, step in self._steps.items() if machine.is_open(position)
+        }
         self._steps |= {step.position: step for step in machine.take_steps()}
 
-    def _check_repetition(self, step: Step, ledger: Ledger) -> None:
+    def _check_repetition(self, step: Step, state: Ledger) -> None:
         """Raise `RunStuck` unless a step that has ended without an outcome may start again."""
-        news = _news_of_open_step(ledger, step.position)
+        news = _news_of_open_step(state, step.position)
         if news is None:
             return
-        if reason := self._worker.environment.performer.why_not_performable(step.operation):
+        reason = self._worker.environment.performer.why_not_performable(step.operation)
+        if reason:
             raise RunStuck(self._run, reason)
         if news.fate == "unstorable" and self._worker.opened_at <= news.at:
             raise RunStuck(self._run, news.body)
-        if news.fate == "refused" and step.key in self._worker.refused and not _is_retried(ledger):
+        if news.fate == "refused" and step.key in self._worker.refused and not _is_retried(state):
             raise RunStuck(self._run, news.body)
-        if _losses(ledger, news) >= _MAX_LOSSES:
+        if _losses(state, news) >= _MAX_LOSSES:
             raise RunStuck(
                 self._run,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
@@ -199,16 +202,19 @@ class Decider:
 
     # ------------------------------------------------------------ timers
 
-    async def _are_timers_held(self, machine: Machine, ledger: Ledger, now: float) -> bool:
+    async def _are_timers_held(self, machine: Machine, state: Ledger, now: float) -> bool:
         due = machine.timers.next_due()
         if due is None or due > now:
             return False
-        ended = [news for news in ledger.inbox.values() if isinstance(news, StepNews)]
+        ended = [news for news in state.inbox.values() if isinstance(news, StepNews)]
         had_turn = any(news.has_waited or news.at < now - _DOWNTIME for news in ended)
-        delays = 0 if ledger.last is None else ledger.last.timer_delays
-        waits_for_new_steps = not had_turn and delays < _MAX_TIMER_DELAYS
+        waits_for_new_steps = not had_turn and _timer_delays(state) < _MAX_TIMER_DELAYS
 
-        running = [it for it in self._steps if it in ledger.in_flight and it not in ledger.inbox]
+        running = [
+            position
+            for position in self._steps
+            if position in state.in_flight and position not in state.inbox
+        ]
         has_new_steps = len(running) < len(self._steps)
         if has_new_steps and waits_for_new_steps and (ended or due == now):
             return True
@@ -219,9 +225,9 @@ class Decider:
         for position in running:
             step = pending.get(position)
             if step is None:
-                # Its outcome is on its way. In a busy run one always is, so only those count that
-                # can have come in time.
-                if waits_for_new_steps or ledger.in_flight[position].started_at <= due:
+                # Its outcome is on its way. A busy run always has such a step, so only those hold
+                # the timer that were started before it was due.
+                if waits_for_new_steps or state.in_flight[position].started_at <= due:
                     return True
             elif _blocks(step, due) or (waits_for_new_steps and _is_about_to_begin(step, now)):
                 return True
@@ -229,29 +235,34 @@ class Decider:
 
     # ------------------------------------------------------------ the decision
 
-    def _conclude(self, machine: Machine, ledger: Ledger, now: float, *, is_held: bool) -> Decision:
-        while True:  # a step that cannot travel has its outcome at once, and others may follow
+    def _conclude(self, machine: Machine, state: Ledger, now: float, *, is_held: bool) -> Decision:
+        # A step that cannot be encoded fails at once, and the program may then begin others.
+        while True:
             self._update_steps(machine)
             number = machine.next_number
-            started = self._orders(machine, ledger, now)
+            started = self._orders(machine, state, now)
             if machine.next_number == number:
                 break
         cancelled = [
             position
-            for position, step in ledger.in_flight.items()
-            if position not in self._steps and position not in ledger.inbox
+            for position, step in state.in_flight.items()
+            if position not in self._steps and position not in state.inbox
             if not step.is_cancelled
         ]
         has_ended = machine.outcome is not None
         alarm = None if has_ended else machine.timers.next_due()
         delays = 0
         if is_held and alarm is not None and alarm <= now:
-            alarm = now + min(max((now - alarm) / 2, _SHORTEST_HOLD), _LONGEST_HOLD)
-            delays = bool(started) + (0 if ledger.last is None else ledger.last.timer_delays)
+            overdue = now - alarm
+            hold = min(max(overdue / 2, _SHORTEST_HOLD), _LONGEST_HOLD)
+            alarm = now + hold
+            delays = _timer_delays(state)
+            if started:
+                delays += 1
         return Decision(
             at=now,
-            taken=list(ledger.inbox),
-            events=[self._decided(event, ledger) for event in machine.take_events()],
+            taken=list(state.inbox),
+            events=[self._decided(event, state) for event in machine.take_events()],
             cancelled=cancelled,
             started=started,
             alarm=alarm,
@@ -262,70 +273,86 @@ class Decider:
             unread=[event.number for event in machine.unread()] if has_ended else [],
         )
 
-    def _orders(self, machine: Machine, ledger: Ledger, now: float) -> list[StepOrder]:
-        """Choose the steps to start. What has no room waits for a later decision."""
-        running = {it: step for it, step in ledger.in_flight.items() if it not in ledger.inbox}
-        if any(step.is_cancelled or it not in self._steps for it, step in running.items()):
+    def _orders(self, machine: Machine, state: Ledger, now: float) -> list[StepOrder]:
+        """Choose the steps to start. What exceeds the limit waits for a later decision."""
+        running = {
+            position: step
+            for position, step in state.in_flight.items()
+            if position not in state.inbox
+        }
+        if any(
+            step.is_cancelled or position not in self._steps for position, step in running.items()
+        ):
             return []
-        room = _ROOM - sum(step.size for step in running.values())
+        free_bytes = _MAX_BYTES_IN_FLIGHT - sum(step.size for step in running.values())
         orders: list[StepOrder] = []
         for step in self._steps.values():
             if step.position in running or not machine.is_open(step.position):
                 continue
             try:
-                order = self._order(step, ledger)
+                order = self._order(step, state)
             except Unencodable as error:
                 died = Died(Unencodable(step.text, error.reason))
                 body = self._worker.environment.programs.values.dumps_exit(died)
                 machine.complete(step.position, StepOutcome(body), now)
                 continue
-            room -= order.size
-            if room < 0:
+            free_bytes -= order.size
+            if free_bytes < 0:
                 break
             orders.append(order)
         return orders
 
-    def _order(self, step: Step, ledger: Ledger) -> StepOrder:
+    def _order(self, step: Step, state: Ledger) -> StepOrder:
         operation = self._worker.travel.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
         order = StepOrder(step.position, step.key, step.text, operation, step.trace, lack is None)
-        news = _news_of_open_step(ledger, step.position)
+        news = _news_of_open_step(state, step.position)
         if news is None:
             return order
         unstorable_at = news.at if news.fate == "unstorable" else 0.0
-        return order._replace(losses=_losses(ledger, news), unstorable_at=unstorable_at)
+        return order._replace(losses=_losses(state, news), unstorable_at=unstorable_at)
 
-    def _decided(self, event: Event, ledger: Ledger) -> DecidedEvent:
+    def _decided(self, event: Event, state: Ledger) -> DecidedEvent:
         source = self._sources.get(event.number, "")
-        if event.number < len(ledger.journal):
+        if event.number < len(state.journal):
             source = IN_JOURNAL
         # The texts of the arguments would be a third copy of them, in a payload of limited size.
         reaction = Reaction.loads(event.reaction)
-        reaction.begun = {it: each._replace(arguments=None) for it, each in reaction.begun.items()}
+        reaction.begun = {
+            position: entry._replace(arguments=None) for position, entry in reaction.begun.items()
+        }
         body = "" if source else event.body
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
 
-def _news_of_open_step(ledger: Ledger, position: str) -> StepNews | None:
+def _news_of_open_step(state: Ledger, position: str) -> StepNews | None:
     """After an `Again`, news at this position can be of a cancelled step of the earlier call."""
-    news = ledger.inbox.get(position)
-    if isinstance(news, StepNews) and not ledger.in_flight[position].is_cancelled:
+    news = state.inbox.get(position)
+    if isinstance(news, StepNews) and not state.in_flight[position].is_cancelled:
         return news
     return None
 
 
-def _is_outcome(ledger: Ledger, news: StepNews) -> bool:
-    return news.fate == "outcome" and _news_of_open_step(ledger, news.position) is not None
+def _is_outcome(state: Ledger, news: StepNews) -> bool:
+    return news.fate == "outcome" and _news_of_open_step(state, news.position) is not None
 
 
-def _is_retried(ledger: Ledger) -> bool:
+def _is_retried(state: Ledger) -> bool:
     """Tell whether somebody asks for another attempt, as any signal or the cancellation does."""
-    return any(isinstance(news, SignalNews | CancelNews) for news in ledger.inbox.values())
+    return any(isinstance(news, SignalNews | CancelNews) for news in state.inbox.values())
 
 
-def _losses(ledger: Ledger, news: StepNews) -> int:
-    losses = ledger.in_flight[news.position].losses + (news.fate == "lost")
-    return 0 if losses >= _MAX_LOSSES and _is_retried(ledger) else losses
+def _losses(state: Ledger, news: StepNews) -> int:
+    losses = state.in_flight[news.position].losses
+    if news.fate == "lost":
+        losses += 1
+    if losses >= _MAX_LOSSES and _is_retried(state):
+        return 0
+    return losses
+
+
+def _timer_delays(state: Ledger) -> int:
+    return 0 if state.last is None else state.last.timer_delays
 
 
 def _blocks(step: PendingStep, due: float) -> bool:

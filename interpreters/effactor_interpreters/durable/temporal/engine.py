@@ -19,8 +19,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._exits import Died, Interrupted
-from effactor_interpreters.durable.driver import take_turns
-from effactor_interpreters.durable.engine import RunStatus, StartedRun, check_run, not_failed
+from effactor_interpreters.durable.engine import RunSnapshot, RunStatus, StartedRun, not_failed
 from effactor_interpreters.durable.events import Event, to_json
 from effactor_interpreters.durable.machine import DAMAGED
 from effactor_interpreters.durable.performer import LOG
@@ -59,9 +58,9 @@ _STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
 _RUNNING: Final = "ExecutionStatus = 'Running'"
 _ALL: Final = "ExecutionStatus != 'ContinuedAsNew'"
 # Seconds between two looks at a run for which a caller waits, to see whether it is stuck.
-_FIRST_LOOK: Final = 1.0
-_LONGEST_LOOK: Final = 30.0
-_LOOK_GROWTH: Final = 1.5
+_FIRST_POLL_INTERVAL: Final = 1.0
+_MAX_POLL_INTERVAL: Final = 30.0
+_POLL_BACKOFF: Final = 1.5
 _LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists a run
 
 
@@ -104,7 +103,8 @@ class TemporalEngine:
             return
         self._worker.leave()
         try:
-            if grace_period > 0 and (steps := self._worker.step_tasks()):
+            steps = self._worker.step_tasks()
+            if grace_period > 0 and steps:
                 await asyncio.wait(steps, timeout=grace_period)
         finally:
             self.interrupt()
@@ -140,10 +140,13 @@ class TemporalEngine:
         for pause in 0, _LISTING_DELAY:
             await asyncio.sleep(pause)
             try:
-                for each in await self._list(_RUNNING):
-                    if each.id not in reviewed and each.start_time.timestamp() < state.opened_at:
-                        reviewed.add(each.id)
-                        await self._wake_if_changed(each.id, state)
+                for workflow in await self._list(_RUNNING):
+                    if (
+                        workflow.id not in reviewed
+                        and workflow.start_time.timestamp() < state.opened_at
+                    ):
+                        reviewed.add(workflow.id)
+                        await self._wake_if_changed(workflow.id, state)
             except StoreFailed as error:
                 LOG.warning("changed timers count only from the next event of a run: %s", error)
 
@@ -173,12 +176,12 @@ class TemporalEngine:
         policy = WorkflowIDReusePolicy.REJECT_DUPLICATE
         if await self._start_workflow(run, call.name, payload_of(call.body), memo, policy):
             return StartedRun(call.text, call.digest)
-        found = await self._connection.describe(run)
-        if found.task_queue != self._connection.queue:
-            return StartedRun(f"a run of the task queue {quoted(found.task_queue)}", "")
-        memo = dict(await found.memo())
+        description = await self._connection.describe(run)
+        if description.task_queue != self._connection.queue:
+            return StartedRun(f"a run of the task queue {quoted(description.task_queue)}", "")
+        memo = dict(await description.memo())
         text = str(memo.get("call", "a workflow that Durable has not started"))
-        return StartedRun(text, str(memo.get("digest")), _state_of(found) == "failed")
+        return StartedRun(text, str(memo.get("digest")), _state_of(description) == "failed")
 
     async def _start_workflow(
         self,
@@ -201,30 +204,34 @@ class TemporalEngine:
     async def restart(self, run: str, at: int | None) -> None:
         """Continue a failed run, in a new workflow that copies the journal of the failed one."""
         reader = await WorkflowReader.of(self._connection, run)
-        found = reader.description
-        if found.task_queue != self._connection.queue:  # the new workflow would move to this one
+        description = reader.description
+        if (
+            description.task_queue != self._connection.queue
+        ):  # the new workflow would move to this one
             raise LookupError(
                 f"restart: the run {quoted(run)} belongs to the task queue "
-                f"{quoted(found.task_queue)}; restart it by a Durable of that queue"
+                f"{quoted(description.task_queue)}; restart it by a Durable of that queue"
             )
-        if _state_of(found) != "failed":
+        if _state_of(description) != "failed":
             raise not_failed(run, (await self.status(run)).state)
         events = await reader.failed_journal()
         seed = self._environment.system.world.identity()
-        order = RestartOrder(found.run_id, at, seed, max(time.time(), events[-1].at))
-        plan_restart(run, events, at, seed=seed, now=order.now)  # to refuse now
+        order = RestartOrder(description.run_id, at, seed, max(time.time(), events[-1].at))
+        plan_restart(run, events, at, seed=seed, now=order.now)  # raises here, not in a worker
         argument = payload_of(to_json(order), is_restart=True)
-        memo = dict(await found.memo())
+        memo = dict(await description.memo())
         policy = WorkflowIDReusePolicy.ALLOW_DUPLICATE_FAILED_ONLY
-        if not await self._start_workflow(run, found.workflow_type, argument, memo, policy):
+        if not await self._start_workflow(run, description.workflow_type, argument, memo, policy):
             raise not_failed(run, "running")  # another operator was quicker
 
     async def result(self, run: str) -> str:
         """Wait for the encoded exit of a run."""
         worker = self._worker
         ended = asyncio.create_task(self._exit_body(run))
-        awaited: list[asyncio.Future[Any]] = [ended] if worker is None else [ended, worker.ended]
-        pause = _FIRST_LOOK
+        awaited: list[asyncio.Future[Any]] = [ended]
+        if worker is not None:
+            awaited.append(worker.ended)
+        pause = _FIRST_POLL_INTERVAL
         self._awaited[run] += 1
         try:
             while True:
@@ -234,7 +241,7 @@ class TemporalEngine:
                 if worker is not None and worker.ended.done():
                     raise RunSuspended(run)
                 await self._raise_if_stuck(run)
-                pause = min(pause * _LOOK_GROWTH, _LONGEST_LOOK)
+                pause = min(pause * _POLL_BACKOFF, _MAX_POLL_INTERVAL)
         finally:
             self._awaited[run] -= 1
             if not self._awaited[run]:
@@ -263,7 +270,8 @@ class TemporalEngine:
         if self._worker is None or reader.has_failing_task:
             raise RunStuck(run, reason)
         # Another worker may have said so, perhaps one that this one has replaced.
-        if (error := self._worker.misfit_of(reader.description)) is not None:
+        error = self._worker.misfit_of(reader.description)
+        if error is not None:
             raise error
 
     # ------------------------------------------------------------ signals and cancellations
@@ -302,15 +310,17 @@ class TemporalEngine:
     async def _list(self, condition: str) -> list[WorkflowExecution]:
         """List workflows, the oldest first. A run that was restarted has several."""
         async with self._connection.client(None) as client:
-            found = [each async for each in client.list_workflows(self._query(condition))]
-        return sorted(found, key=lambda each: each.start_time)
+            workflows = [
+                workflow async for workflow in client.list_workflows(self._query(condition))
+            ]
+        return sorted(workflows, key=lambda workflow: workflow.start_time)
 
     async def status(self, run: str) -> RunStatus:
         """Return the status of a run."""
         reader = await WorkflowReader.of(self._connection, run)
-        found = reader.description
-        state = _state_of(found)
-        changed = found.close_time or found.start_time
+        description = reader.description
+        state = _state_of(description)
+        changed = description.close_time or description.start_time
         waits: list[str] = []
         reason = ""
         if state == "running":
@@ -320,10 +330,10 @@ class TemporalEngine:
             elif (last := await reader.last_decision()) is not None:
                 waits = last.waits
                 changed = changed.fromtimestamp(last.at, changed.tzinfo)
-        elif state == "failed" or found.status == WorkflowExecutionStatus.TERMINATED:
-            reason = await self._reason_of_end(run, found.run_id)
-        call = str(await found.memo_value("call", found.workflow_type))
-        return RunStatus(run, call, state, found.start_time, changed, tuple(waits), reason)
+        elif state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
+            reason = await self._reason_of_end(run, description.run_id)
+        call = str(await description.memo_value("call", description.workflow_type))
+        return RunStatus(run, call, state, description.start_time, changed, tuple(waits), reason)
 
     async def _reason_of_end(self, run: str, execution: str) -> str:
         try:
@@ -339,55 +349,48 @@ class TemporalEngine:
     async def statuses(self, state: State | None) -> list[RunStatus]:
         """Return the status of each run in a state, or of all; the oldest first."""
         listed = await self._list(_RUNNING if state in {"running", "stuck"} else _ALL)
-        found: list[RunStatus] = []
-        for run in dict.fromkeys(each.id for each in listed):
+        statuses: list[RunStatus] = []
+        for run in dict.fromkeys(workflow.id for workflow in listed):
             with suppress(LookupError):  # deleted meanwhile
-                found.append(await self.status(run))
-        return [each for each in found if state in {None, each.state}]
+                statuses.append(await self.status(run))
+        return [status for status in statuses if state is None or status.state == state]
 
     async def counts(self) -> dict[str, int]:
         """Count the workflows in each state, with one request. Stuck runs count as running."""
         async with self._connection.client() as client:
             counted = await client.count_workflows(self._query(f"{_ALL} GROUP BY ExecutionStatus"))
-        found: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
+        counts: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
         for group in counted.groups:
             status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
-            found[_STATES.get(status, "failed")] += group.count
-        return found
+            counts[_STATES.get(status, "failed")] += group.count
+        return counts
 
-    async def check(self, *, checks_steps: bool) -> dict[str, RunStuck]:
-        """Replay the unfinished runs; return the errors by id."""
-        stuck: dict[str, RunStuck] = {}
-        for each in await self._list(_RUNNING):
-            try:
-                await self._check(each.id, checks_steps=checks_steps)
-            except RunStuck as error:
-                stuck[each.id] = error
-            except LookupError:
-                continue  # it has ended, and was deleted
-        return stuck
+    async def unfinished_ids(self) -> list[str]:
+        """List the runs that are running or stuck; the oldest first."""
+        return [workflow.id for workflow in await self._list(_RUNNING)]
 
-    async def _check(self, run: str, *, checks_steps: bool) -> None:
+    async def snapshot(self, run: str) -> RunSnapshot | None:
+        """Read a run; None if it has ended. Raise `RunStuck` if it cannot be read."""
         reader = await WorkflowReader.of(self._connection, run)
         if _state_of(reader.description) != "running":
-            return
-        journal = _journal_with_news(await _checked_ledger(reader), time.time())
-        slices = check_run(run, self._environment, journal, [], checks_steps=checks_steps)
-        await take_turns(slices, asyncio.Lock())
+            return None
+        ledger = await _checked_ledger(reader)
+        return RunSnapshot(_journal_with_news(ledger, time.time()))
 
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Have old ended runs deleted, and delete old replies; return the number of runs."""
         before = time.time() - seconds
         listed = await self._list(_ALL)
-        latest = {each.id: each for each in listed}
-        old = {run for run, it in latest.items() if _closed_at(it) <= before}
-        for each in listed:
-            if each.id in old:
-                await self._delete(each)
-        # An unfinished run may repeat any message that it has sent, and so may a restarted one.
-        kept = (it for it in listed if it.id not in old)
-        open_runs = (it for it in kept if _state_of(latest[it.id]) in {"running", "failed"})
-        until = min([before, *(each.start_time.timestamp() for each in open_runs)])
+        latest = {workflow.id: workflow for workflow in listed}
+        old = {run for run, workflow in latest.items() if _closed_at(workflow) <= before}
+        until = before
+        for workflow in listed:
+            if workflow.id in old:
+                await self._delete(workflow)
+            elif _state_of(latest[workflow.id]) in {"running", "failed"}:
+                # An unfinished run may repeat any message that it has sent, and so may a failed
+                # one after a restart. So the replies since its start are kept.
+                until = min(until, workflow.start_time.timestamp())
         while store is not None and await store.prune(until):
             pass
         return len(old)
@@ -413,7 +416,7 @@ def _closed_at(workflow: WorkflowExecution) -> float:
 
 
 async def _checked_ledger(reader: WorkflowReader) -> Ledger:
-    """Read a ledger with its whole journal; raise `RunStuck` for a history that is not ours."""
+    """Read the state with its whole journal; raise `RunStuck` for a history that is not ours."""
     try:
         ledger = await reader.ledger()
         if ledger.restart is not None:

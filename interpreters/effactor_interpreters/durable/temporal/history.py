@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, final
 from temporalio.api.enums.v1 import EventType, PendingActivityState
 from temporalio.api.workflowservice.v1 import GetWorkflowExecutionHistoryReverseRequest
 from temporalio.common import RawValue
-from temporalio.converter import ActivitySerializationContext, WorkflowSerializationContext
+from temporalio.converter import (
+    ActivitySerializationContext,
+    SerializationContext,
+    WorkflowSerializationContext,
+)
 
 from effactor._quoting import quoted
 from effactor_interpreters.durable.events import Event
@@ -39,8 +43,8 @@ STUCK: Final = "RunStuck"  # the type of the failure of a worker whose code does
 _LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
 _EVENTS_AT_ONCE: Final = 200  # between two turns of the event loop
 _LATEST_EVENTS: Final = 30
-_UNLUCKY: Final = 3  # attempts of a workflow task that may fail because its worker is only slow
-_REFUSALS: Final = 6  # fewer say little while old and new workers share the queue
+_TOLERATED_TASK_FAILURES: Final = 3  # a workflow task may fail only because its worker is slow
+_TOLERATED_REFUSALS: Final = 6  # while old and new workers share the queue, some refuse a run
 
 StepPhase = Literal["queued", "first turn", "waiting"]
 
@@ -75,7 +79,7 @@ class PendingStep(NamedTuple):
     heartbeat_at: float
 
 
-class _Scheduled(NamedTuple):
+class _ScheduledActivity(NamedTuple):
     name: str
     id: str
 
@@ -112,13 +116,15 @@ class WorkflowReader:
     async def ledger(self) -> Ledger:
         """Add up the history, with the news that no worker has seen yet."""
         ledger = Ledger()
-        scheduled: dict[int, _Scheduled] = {}  # by the id of the event
-        found = self.description
-        async with self._connection.workflow(found.id, found.run_id, None) as handle:
+        scheduled: dict[int, _ScheduledActivity] = {}  # by the id of the event
+        description = self.description
+        async with self._connection.workflow(description.id, description.run_id, None) as handle:
             async for event in handle.fetch_history_events():
                 if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
                     inputs = event.workflow_execution_started_event_attributes.input.payloads
-                    ledger = Ledger.of_inputs(found.workflow_type, await self._decoded(inputs))
+                    ledger = Ledger.of_inputs(
+                        description.workflow_type, await self._decoded(inputs)
+                    )
                 else:
                     await self._add(event, ledger, scheduled)
                 if event.event_id % _EVENTS_AT_ONCE == 0:
@@ -126,7 +132,7 @@ class WorkflowReader:
         return ledger
 
     async def _add(
-        self, event: HistoryEvent, ledger: Ledger, scheduled: dict[int, _Scheduled]
+        self, event: HistoryEvent, ledger: Ledger, scheduled: dict[int, _ScheduledActivity]
     ) -> None:
         match event.event_type:
             case EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
@@ -140,7 +146,9 @@ class WorkflowReader:
                     ledger.apply(decision)
             case EventType.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
                 task = event.activity_task_scheduled_event_attributes
-                scheduled[event.event_id] = _Scheduled(task.activity_type.name, task.activity_id)
+                scheduled[event.event_id] = _ScheduledActivity(
+                    task.activity_type.name, task.activity_id
+                )
             case EventType.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
                 completed = event.activity_task_completed_event_attributes
                 activity = scheduled.pop(completed.scheduled_event_id)
@@ -166,29 +174,31 @@ class WorkflowReader:
         if marker.marker_name != _LOCAL_ACTIVITY or "result" not in marker.details:
             return None
         payloads = marker.details["result"].payloads
-        [result] = await self._decoded(payloads, _Scheduled(DECIDE, DECIDE), is_local=True)
+        [result] = await self._decoded(payloads, _ScheduledActivity(DECIDE, DECIDE), is_local=True)
         return Decision.of_result(result)
 
     async def _decoded(
         self,
         payloads: Sequence[Payload],
-        activity: _Scheduled | None = None,
+        activity: _ScheduledActivity | None = None,
         *,
         is_local: bool = False,
         are_raw: bool = True,
     ) -> list[Any]:
         """Decode payloads of the workflow or an activity; a codec may have a key for each."""
-        found = self.description
+        description = self.description
         namespace = self._connection.namespace
-        context: Any = WorkflowSerializationContext(namespace=namespace, workflow_id=found.id)
+        context: SerializationContext = WorkflowSerializationContext(
+            namespace=namespace, workflow_id=description.id
+        )
         if activity is not None:
             context = ActivitySerializationContext(
                 namespace=namespace,
-                workflow_id=found.id,
-                workflow_type=found.workflow_type,
+                workflow_id=description.id,
+                workflow_type=description.workflow_type,
                 activity_type=activity.name,
                 activity_id=activity.id,
-                activity_task_queue=found.task_queue,
+                activity_task_queue=description.task_queue,
                 is_local=is_local,
             )
         hints: list[type] | None = [RawValue] * len(payloads) if are_raw else None
@@ -207,7 +217,7 @@ class WorkflowReader:
             elif event.event_id in remote_results:
                 result = remote_results[event.event_id].activity_task_completed_event_attributes
                 if event.activity_task_scheduled_event_attributes.activity_id == DECIDE:
-                    activity = _Scheduled(DECIDE, DECIDE)
+                    activity = _ScheduledActivity(DECIDE, DECIDE)
                     [value] = await self._decoded(result.result.payloads, activity)
                     decision = Decision.of_result(value)
             if decision is not None:
@@ -261,46 +271,54 @@ class WorkflowReader:
 
     async def pending_steps(self) -> dict[str, PendingStep]:
         """Return the activities of steps that have not ended, by position."""
-        found: dict[str, PendingStep] = {}
-        for each in self.description.raw_description.pending_activities:
-            activity = _Scheduled(each.activity_type.name, each.activity_id)
-            details = await self._decoded(each.heartbeat_details.payloads, activity, are_raw=False)
-            found[each.activity_id] = PendingStep(
-                each.state != PendingActivityState.PENDING_ACTIVITY_STATE_SCHEDULED,
-                each.attempt,
-                each.scheduled_time.ToNanoseconds() / 1e9,
-                Heartbeat(*details) if len(details) == len(Heartbeat._fields) else None,
-                each.last_heartbeat_time.ToNanoseconds() / 1e9,
+        steps: dict[str, PendingStep] = {}
+        for pending in self.description.raw_description.pending_activities:
+            activity = _ScheduledActivity(pending.activity_type.name, pending.activity_id)
+            details = await self._decoded(
+                pending.heartbeat_details.payloads, activity, are_raw=False
             )
-        return found
+            steps[pending.activity_id] = PendingStep(
+                pending.state != PendingActivityState.PENDING_ACTIVITY_STATE_SCHEDULED,
+                pending.attempt,
+                pending.scheduled_time.ToNanoseconds() / 1e9,
+                Heartbeat(*details) if len(details) == len(Heartbeat._fields) else None,
+                pending.last_heartbeat_time.ToNanoseconds() / 1e9,
+            )
+        return steps
 
     async def stuck_reason(self) -> str:
         """Return why the last worker that has tried could not continue the run; or nothing."""
-        pending = self.description.raw_description
-        for each in pending.pending_activities:
-            failure = each.last_failure.application_failure_info
-            if failure.type == STUCK and each.attempt > _REFUSALS:
-                activity = _Scheduled(each.activity_type.name, each.activity_id)
+        description = self.description.raw_description
+        for pending in description.pending_activities:
+            failure = pending.last_failure.application_failure_info
+            if failure.type == STUCK and pending.attempt > _TOLERATED_REFUSALS:
+                activity = _ScheduledActivity(pending.activity_type.name, pending.activity_id)
                 [reason] = await self._decoded(failure.details.payloads, activity, are_raw=False)
                 return str(reason)
-        return await self._failure_of_workflow_task() if self.has_failing_task else ""
+        if self.has_failing_task:
+            return await self._failure_of_workflow_task()
+        return ""
 
     @property
     def has_failing_task(self) -> bool:
         """Whether the workflow itself fails again and again, whatever the code of the programs."""
-        return self.description.raw_description.pending_workflow_task.attempt > _UNLUCKY
+        return (
+            self.description.raw_description.pending_workflow_task.attempt
+            > _TOLERATED_TASK_FAILURES
+        )
 
     async def _failure_of_workflow_task(self) -> str:
         """Say why Temporal cannot run the workflow at all: its codec has failed, for example."""
         async for event in self._events_backwards():
             if event.event_type == EventType.EVENT_TYPE_WORKFLOW_TASK_COMPLETED:
                 break
-            if message := event.workflow_task_failed_event_attributes.failure.message:
+            message = event.workflow_task_failed_event_attributes.failure.message
+            if message:
                 return f"Temporal cannot run its workflow: {json.dumps(message)}"
         return ""
 
 
-def _add_result(ledger: Ledger, activity: _Scheduled, result: RawValue) -> None:
+def _add_result(ledger: Ledger, activity: _ScheduledActivity, result: RawValue) -> None:
     if activity.name == STEP:
         ledger.receive_step(StepNews.of_result(activity.id, result))
     elif activity.name == COPY_JOURNAL:

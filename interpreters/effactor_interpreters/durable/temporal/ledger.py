@@ -1,4 +1,4 @@
-"""`Ledger`: the news and the decisions of one workflow, added up to the journal of its run.
+"""`Ledger`: the news and the decisions of one workflow, which add up to its journal.
 
 It knows no program. The workflow keeps one, and `history` makes an equal one from outside.
 
@@ -114,7 +114,7 @@ class StepOrder(NamedTuple):
     """A step for which the workflow is to start an activity.
 
     Attributes:
-        position: Its place in the run, and the id of the activity.
+        position: Where it has begun. It is also the id of the activity.
         key: Its idempotency key.
         text: For readers.
         operation: As `Travel` writes it.
@@ -136,7 +136,7 @@ class StepOrder(NamedTuple):
 
     @property
     def size(self) -> int:
-        """The bytes that it counts towards the room of a run; Temporal has fields of its own."""
+        """Its estimated bytes, including the fields that Temporal adds to an activity."""
         return len(self.operation.encode()) + 1_800
 
 
@@ -237,7 +237,8 @@ class Ledger:
         """Begin with the inputs of a workflow: a call and carried signals, or a restart."""
         if inputs and "is_restart" in label_of(inputs[0]):
             return cls(RestartOrder(*unpacked(inputs[0])))
-        ledger = cls(inbox={START: StartNews(name, text_in(inputs[0]) if inputs else "null")})
+        body = text_in(inputs[0]) if inputs else "null"
+        ledger = cls(inbox={START: StartNews(name, body)})
         for carried in inputs[1:]:
             ledger.receive_signal(str(label_of(carried).get("signal")), [carried])
         return ledger
@@ -296,7 +297,10 @@ class Ledger:
         inbox: dict[str, News] = {START: StartNews(call.name, call.body)}
         for number in unread:
             event = self.journal[number]
-            news = SignalNews(event.key, event.body) if event.kind == "signal" else CancelNews()
-            inbox[f"unread {number}"] = news
+            news_id = f"unread {number}"
+            if event.kind == "signal":
+                inbox[news_id] = SignalNews(event.key, event.body)
+            else:
+                inbox[news_id] = CancelNews()
         self.inbox = inbox | self.inbox
         self.journal = []

@@ -82,13 +82,17 @@ class StepActivity:
         info = activity.info()
         label = label_of(operation)
         began = time.monotonic()
-        if key.rsplit("/", 2)[0] != info.workflow_id:  # a key is run, seed and position
+        run = key.rsplit("/", 2)[0]  # a key is run, seed and position
+        if run != info.workflow_id:
             raise ApplicationError("this is not a step of its workflow", non_retryable=True)
         if self._worker.opened_at <= label.get("unstorable_at", 0):
             raise not_now("this step waits for a newer worker")
         performed = _Performed("interrupted")
         has_waited = True
-        if (info.started_time - info.scheduled_time).total_seconds() < began - self._opened:
+        # Two durations are compared, because the clocks of server and worker may differ.
+        queued_for = (info.started_time - info.scheduled_time).total_seconds()
+        worker_age = began - self._opened
+        if queued_for < worker_age:
             await _confirm_if_late(info)
             if label.get("losses", 0) >= _SUSPECT_LOSSES:
                 handover = await self._begin_alone(key, operation)

@@ -62,7 +62,7 @@ _PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
 _QUIET: Final = 0.15  # seconds without a decision, after which a leaving worker stops to poll
 _QUIET_ATTEMPTS: Final = 6
 _CACHED_FOR_EACH_TASK: Final = 10  # workflows; as in the defaults of Temporal
-_REMEMBERED: Final = 100_000  # stuck runs
+_MAX_MISFITS: Final = 100_000  # stuck runs
 
 
 @final
@@ -152,15 +152,15 @@ class TemporalWorker:
 
     def machines(self) -> list[Machine]:
         """List the runs that are in memory."""
-        machines = [each.decider.machine for each in list(self._cached.values())]
+        machines = [cached.decider.machine for cached in list(self._cached.values())]
         return [machine for machine in machines if machine is not None]
 
     def misfit_of(self, workflow: WorkflowExecution) -> RunStuck | None:
         """Return why this worker could not continue a workflow as it is now, if it has tried."""
-        known = self._misfits.get(workflow.run_id)
-        if known is None or known.history_length != workflow.history_length:
+        misfit = self._misfits.get(workflow.run_id)
+        if misfit is None or misfit.history_length != workflow.history_length:
             return None
-        return copy(known.error)
+        return copy(misfit.error)
 
     async def close(self) -> None:
         """Wait for the end, after `leave` and the end of the steps."""
@@ -262,7 +262,10 @@ class TemporalWorker:
         """Run a coroutine on the event loop of the system, without the context of the activity."""
         handover = self._context.copy().run(lambda: Handover(self._decision_loop, work))
         try:
-            while not (await asyncio.wait([handover.result], timeout=HEARTBEAT_INTERVAL))[0]:
+            while True:
+                done, _ = await asyncio.wait([handover.result], timeout=HEARTBEAT_INTERVAL)
+                if done:
+                    break
                 if handover.take_back_if_overdue():
                     raise not_now("the event loop of this worker is blocked")
                 if not activity.info().is_local:
@@ -321,24 +324,24 @@ class TemporalWorker:
 
     async def _decide_from_history(self, info: activity.Info) -> RawValue:
         reader = await self._reader_for(info)
-        found = reader.description
-        if (unchanged := self.misfit_of(found)) is not None:
+        description = reader.description
+        if (unchanged := self.misfit_of(description)) is not None:
             raise unchanged
-        known = self._misfits.get(found.run_id)
-        decider = Decider(found.id, self._state)
+        earlier_misfit = self._misfits.get(description.run_id)
+        decider = Decider(description.id, self._state)
         try:
             ledger = await reader.ledger()
             decision = await self._decide(decider, ledger, info.started_time.timestamp())
         except RunStuck as error:
-            if known is None or known.error.reason != error.reason:
+            if earlier_misfit is None or earlier_misfit.error.reason != error.reason:
                 LOG.error("%s", error)
-            self._misfits[found.run_id] = _Misfit(found.history_length, copy(error))
-            if len(self._misfits) > _REMEMBERED:
+            self._misfits[description.run_id] = _Misfit(description.history_length, copy(error))
+            if len(self._misfits) > _MAX_MISFITS:
                 del self._misfits[next(iter(self._misfits))]
             raise
         finally:
             decider.close()
-        self._misfits.pop(found.run_id, None)
+        self._misfits.pop(description.run_id, None)
         return decision
 
     async def _page_of_journal(self, request: RawValue, info: activity.Info) -> RawValue:
@@ -356,4 +359,5 @@ class TemporalWorker:
             size += len(event.body) + len(event.reaction)
             if size > _PAGE_BYTES:
                 break
-        return packed([page, first + len(page) == len(journal)])
+        is_last = first + len(page) == len(journal)
+        return packed([page, is_last])

@@ -193,7 +193,8 @@ class RunWorkflow:
     def _warn_if_long(self) -> None:
         info = workflow.info()
         has_many_events = info.get_current_history_length() > _HALF_EVENTS
-        if not self._is_long and (has_many_events or info.get_current_history_size() > _HALF_BYTES):
+        has_many_bytes = info.get_current_history_size() > _HALF_BYTES
+        if not self._is_long and (has_many_events or has_many_bytes):
             self._is_long = True
             if not workflow.unsafe.is_replaying():
                 text = "the run %s has used half of its history; return Again(...) before its end"
@@ -209,12 +210,13 @@ class RunWorkflow:
             losses=order.losses,
             unstorable_at=order.unstorable_at,
         )
+        escaped_text = ascii(order.text)[1:-1]  # without the quotes
         activity = workflow.start_activity(
             STEP,
             args=[order.key, operation],
             result_type=RawValue,
             activity_id=order.position,
-            summary=ascii(order.text)[1:-1][:_SUMMARY_WIDTH],
+            summary=escaped_text[:_SUMMARY_WIDTH],
             start_to_close_timeout=_FOREVER,
             heartbeat_timeout=HEARTBEAT_TIMEOUT,
             retry_policy=_UNLESS_LOST,
@@ -258,14 +260,17 @@ class RunWorkflow:
         inputs = [payload_of(start.body)]
         inputs += [news.payload() for news in inbox.values() if isinstance(news, SignalNews)]
         is_cancelled = any(isinstance(news, CancelNews) for news in inbox.values())
-        if not is_cancelled and sum(each.payload.ByteSize() for each in inputs) < LARGEST_PAYLOAD:
+        size = sum(value.payload.ByteSize() for value in inputs)
+        if not is_cancelled and size < LARGEST_PAYLOAD:
             workflow.continue_as_new(args=inputs, workflow=start.name)
 
     def _end(self, ending: Ending, unread: list[int]) -> RawValue:
         if not workflow.unsafe.is_replaying():
             events = [self._ledger.journal[number] for number in unread]
             names = [event.key for event in events if event.kind == "signal"]
-            names += [it.name for it in self._ledger.inbox.values() if isinstance(it, SignalNews)]
+            names += [
+                news.name for news in self._ledger.inbox.values() if isinstance(news, SignalNews)
+            ]
             report_unread(self._run, names)
         if ending.state == "succeeded":
             return payload_of(ending.body)
