@@ -136,20 +136,20 @@ class Table(MutableMapping[Any, V]):
 
 
 @final
-class Values(dict[datetime, V]):
+class WindowValues(dict[datetime, V]):
     """The values of a key in the windows of an event, by the starts of the windows."""
 
-    def map(self, function: Callable[[V], W]) -> Values[W]:
+    def map(self, function: Callable[[V], W]) -> WindowValues[W]:
         """Change the value in each window."""
-        return Values({start: function(value) for start, value in self.items()})
+        return WindowValues({start: function(value) for start, value in self.items()})
 
-    def __iadd__(self, other: Any) -> Values[V]:
+    def __iadd__(self, other: Any) -> WindowValues[V]:
         return self.map(lambda value: value + other)
 
-    def __isub__(self, other: Any) -> Values[V]:
+    def __isub__(self, other: Any) -> WindowValues[V]:
         return self.map(lambda value: value - other)
 
-    def __imul__(self, other: Any) -> Values[V]:
+    def __imul__(self, other: Any) -> WindowValues[V]:
         return self.map(lambda value: value * other)
 
 
@@ -165,17 +165,17 @@ class WindowedTable(Collection[Any], Generic[V]):
     def __init__(self, store: Windowed) -> None:
         self._store = store
 
-    def __getitem__(self, key: Any) -> Values[V]:
+    def __getitem__(self, key: Any) -> WindowValues[V]:
         """Return the values in the open windows of the event, the oldest window first."""
         store, (changes, slots) = self._store, self._slots(key)
         if not slots and changes.intake.concurrency == 1 and store.default:
             # There is nothing that it could change in place.
             changes.late = store if can_change(store.default()) else changes.late
-        return Values({start: store.get(changes, slot) for start, slot in slots.items()})
+        return WindowValues({start: store.get(changes, slot) for start, slot in slots.items()})
 
-    def __setitem__(self, key: Any, values: Values[V]) -> None:
+    def __setitem__(self, key: Any, values: WindowValues[V]) -> None:
         """Change the values in the windows of the event. An event without open windows is late."""
-        if not isinstance(values, Values):  # pyright: ignore[reportUnnecessaryIsInstance]
+        if not isinstance(values, WindowValues):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(
                 f"table {self._store.name!r} has a value for each window, got {quoted(values)}; "
                 "write table[key] += ..., or table[key] = table[key].map(...)"

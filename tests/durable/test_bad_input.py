@@ -1,4 +1,4 @@
-"""Wrong arguments and unusable files: one clear error each, and nothing stored is lost."""
+"""Wrong arguments and unusable files: one clear error run, and nothing stored is lost."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from effactor import (
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
 from effactor.programs import Sleep
-from effactor_interpreters.durable import driver, sql_engine
+from effactor_interpreters.durable import sql_driver, sql_engine
 from effactor_interpreters.storage import database
 
 if TYPE_CHECKING:
@@ -126,14 +126,14 @@ async def test_a_run_needs_an_owner() -> None:
 
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A path; and shorter pauses for who uses it."""
+    """Return a path, and shorten the pauses of the engine."""
     monkeypatch.setattr(sql_engine, "POLL_INTERVAL", 0.005)
-    monkeypatch.setattr(driver, "RETRY_PAUSE", 0.005)
+    monkeypatch.setattr(sql_driver, "RETRY_PAUSE", 0.005)
     return tmp_path / "shop.db"
 
 
 @pytest.fixture
-def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def _short_lock_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     """Only for a lock that stays: an ordinary commit of another connection may take longer."""
     monkeypatch.setattr(database, "LOCK_TIMEOUT", 0.01)
 
@@ -189,8 +189,10 @@ async def test_a_lock_that_cannot_be_written_makes_no_owner(
 async def test_the_next_owner_waits_but_not_for_ever(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (link := file.with_name("link.db")).symlink_to(file)
-    async with process(main := as_main(free_signal("go")), path=file) as durable:
+    link = file.with_name("link.db")
+    (link).symlink_to(file)
+    main = as_main(free_signal("go"))
+    async with process(main, path=file) as durable:
         await durable.start(main(), id="r")
         with monkeypatch.context() as patch:
             patch.setattr(sql_engine, "LOCK_TIMEOUT", 0.02)
@@ -204,7 +206,8 @@ async def test_the_next_owner_waits_but_not_for_ever(
 
 
 async def test_the_owner_notices_the_signal_of_another_connection(file: Path) -> None:
-    async with process(main := as_main(free_signal("go")), path=file) as durable:
+    main = as_main(free_signal("go"))
+    async with process(main, path=file) as durable:
         await durable.start(main(), id="r")
         async with outsider(path=file) as other:
             await other.signal("r", "go", 7)
@@ -212,8 +215,8 @@ async def test_the_owner_notices_the_signal_of_another_connection(file: Path) ->
 
 
 @pytest.mark.parametrize("fault", ["locked", "full"])
-@pytest.mark.usefixtures("_impatient")
-async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -> None:
+@pytest.mark.usefixtures("_short_lock_timeout")
+async def test_a_run_continues_after_its_file_has_failed(file: Path, fault: str) -> None:
     calls: list[None] = []
 
     def fails() -> str:
@@ -221,26 +224,30 @@ async def test_a_run_goes_on_after_its_file_has_failed(file: Path, fault: str) -
         if fault == "locked":
             other.execute("BEGIN IMMEDIATE")
         else:
-            own.execute("PRAGMA max_page_count = 1")  # as many as it has: SQLite's own full disk
+            connection.execute(
+                "PRAGMA max_page_count = 1"
+            )  # as many as it has: SQLite's own full disk
         return "x" * 50_000
 
-    async with process(main := as_main(free_call(fails).map(len)), path=file) as durable:
+    main = as_main(free_call(fails).map(len))
+    async with process(main, path=file) as durable:
         file_store: Any = durable._store  # pyright: ignore[reportPrivateUsage]
-        own = file_store._connection
+        connection = file_store._connection
         with (
             closing(sqlite3.connect(file, isolation_level=None)) as other,
             pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"),
         ):
             await durable.run(main(), id="r")
-        own.execute("PRAGMA max_page_count = 1000000")
+        connection.execute("PRAGMA max_page_count = 1000000")
         assert await durable.run(main(), id="r") == 50_000
     assert len(calls) == 1
 
 
 @pytest.mark.parametrize("send", [free_ask, free_tell])
-@pytest.mark.usefixtures("_impatient")
+@pytest.mark.usefixtures("_short_lock_timeout")
 async def test_a_step_waits_for_the_store_of_its_actor(file: Path, send: Any) -> None:
-    book, store = virtual(Book, "b"), file.with_name("actors.db")
+    book = virtual(Book, "b")
+    store = file.with_name("actors.db")
     main = as_main(send(book, Note("a")).then(free_ask(book, Note("b"))))
     async with process(main, path=file, store=store) as durable:
         with closing(sqlite3.connect(store, isolation_level=None)) as other:
@@ -267,7 +274,7 @@ async def test_a_damaged_journal_makes_its_run_stuck(file: Path, damage: str) ->
     async with process(order, path=file) as durable:
         with pytest.raises(RunStuck, match="its journal is damaged"):
             await durable.run(order("tea"), id="7")
-        assert [each.id for each in await durable.runs("stuck")] == ["7"]
+        assert [run.id for run in await durable.runs("stuck")] == ["7"]
 
 
 async def test_a_clock_that_was_ahead_delays_no_later_timer(file: Path) -> None:

@@ -51,7 +51,9 @@ def late(number: int, seconds: float) -> Program[Any]:
 
 
 NEWS = topic("news", str)
-ONE, TWO, REST = call(1), gather([late(2, 1), late(3, 9)]), free_sleep(DAY)
+ONE = call(1)
+TWO = gather([late(2, 1), late(3, 9)])
+REST = free_sleep(DAY)
 
 
 def version(one: Any = ONE, two: Any = TWO, rest: Any = REST) -> Any:
@@ -62,7 +64,7 @@ def note(**options: Any) -> Program[Any, Any]:
     return free_ask(virtual(Book, "b"), Note("a"), options=SendOptions(**options))
 
 
-def mail(*fields: Any) -> Program[bool]:
+def sending_email(*fields: Any) -> Program[bool]:
     return free_call(bool, make_dataclass("Mail", ["to", *fields])("ada"))
 
 
@@ -91,8 +93,8 @@ def saga(setting: str) -> Do[None, Any]:
 
 def with_uuid(*before: Program[Any]) -> Program[Any]:
     drawn: Program[Any] = free_uuid().bind(lambda uuid: free_call(str, uuid))
-    for each in before:
-        drawn = each.then(drawn)
+    for earlier in before:
+        drawn = earlier.then(drawn)
     return drawn
 
 
@@ -101,7 +103,8 @@ def expired(seconds: float) -> Program[Any]:
 
 
 REFUSED = free_call(int, "x").refine(ValueError)
-SLOW, IN_FLIGHT = free_call(slow, "a", 1), free_call(slow, "a", DAY)
+SLOW = free_call(slow, "a", 1)
+IN_FLIGHT = free_call(slow, "a", DAY)
 PAIR = [call(1), call(2)]
 
 CONTINUES: dict[str, tuple[Any, Any]] = {
@@ -124,7 +127,7 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
     "gather to zip": (gather(PAIR), zip_(*PAIR)),
     "helper and keyword": (SLOW, helper(1)),
     "branch moved into a helper": (gather([SLOW, SLOW]), gather([helper(1), SLOW])),
-    "new field": (mail(), mail(("cc", str, ""))),
+    "new field": (sending_email(), sending_email(("cc", str, ""))),
     "partial": (ONE, free_call(partial(str, 1))),
     "uuid after a used one": (with_uuid(), with_uuid().then(free_uuid())),
     "uuid before an earlier step": (with_uuid(ONE), with_uuid(ONE, free_uuid())),
@@ -135,7 +138,7 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
 @pytest.mark.parametrize("change", CONTINUES)
 @simulated
 async def test_a_run_continues_after(change: str) -> None:
-    before, after = (version(each.attempt()) for each in CONTINUES[change])
+    before, after = (version(body.attempt()) for body in CONTINUES[change])
     await life(before, 60)
     async with outsider(as_main(after)) as durable:
         assert await durable.check() == {}
@@ -241,7 +244,8 @@ async def test_a_signal_does_not_move_to_another_wait() -> None:
     def waits(first: Program[Any, Any]) -> Program[Any, Any]:
         return gather([first, free_signal("go")])
 
-    async with process(main := as_main(waits(free_signal("go")))) as durable:
+    main = as_main(waits(free_signal("go")))
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         await durable.signal("r", "go")
@@ -252,7 +256,8 @@ async def test_a_signal_does_not_move_to_another_wait() -> None:
 
 @simulated
 async def test_the_object_of_a_method_counts_if_it_is_shared() -> None:
-    euros, dollars = dict[str, int](), dict[str, int]()
+    euros = dict[str, int]()
+    dollars = dict[str, int]()
     shared = {"euros": euros, "dollars": dollars}
     await life(version(free_call(euros.get, "ada")), 60, shared=shared)
     with pytest.raises(RunStuck, match=r"euros.*dollars"):
@@ -320,7 +325,8 @@ async def test_an_outcome_that_cannot_be_stored_is_stuck_until_its_step_is_mende
 
     refunds: list[str] = []
     body = free_call(charge).timeout(3).retry(2).exit().ensure(free_call(refunds.append, "refund"))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         for _ in range(2):  # this process does not repeat the effect
             with pytest.raises(RunStuck, match=r"charge\(\)` has had its effect, .*same key"):
                 await durable.run(main(), id="r")
@@ -348,7 +354,8 @@ def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -
         await life(version(), 1)
         async with outsider() as durable:
             status = await durable.status("r")
-        assert (status.state, status.reason) == ("running", "")
+        assert status.state == "running"
+        assert status.reason == ""
 
     run()
 
@@ -378,7 +385,9 @@ async def test_a_new_parameter_with_a_default_changes_only_new_runs() -> None:
 
     @program  # type: ignore[no-redef]
     def order(item: str, *, checked: bool = False) -> Do[str]:
-        yield from (call(0) if checked else pure("")).then(call(1)).then(free_sleep(DAY))
+        if checked:
+            yield from call(0)
+        yield from call(1).then(free_sleep(DAY))
         return item
 
     changed: Any = order
@@ -403,11 +412,13 @@ async def test_a_new_parameter_without_a_default_makes_a_run_stuck() -> None:
 @simulated
 async def test_a_value_that_cannot_be_decoded_makes_a_run_stuck(is_signal: bool) -> None:
     gone: Any = make_dataclass("Gone", [], namespace={"__module__": __name__})
-    gone.__module__, module = __name__, vars(sys.modules[__name__])
+    gone.__module__ = __name__
+    module = vars(sys.modules[__name__])
     module["Gone"] = gone
     first = free_sleep(5).then(free_signal("s")) if is_signal else free_call(gone)
     body = first.exit().then(free_sleep(DAY))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await durable.signal("r", "s", gone())
         await asyncio.sleep(9)
@@ -424,7 +435,8 @@ async def test_again_with_an_unknown_program_is_stuck_until_it_is_added() -> Non
 
     with pytest.raises(RunStuck, match="rest is not among the programs"):
         await life(pure(Again(rest())))
-    async with process(main := as_main(pure(Again(rest()))), rest) as durable:
+    main = as_main(pure(Again(rest())))
+    async with process(main, rest) as durable:
         assert await durable.run(main(), id="r") == "1"
 
 
@@ -455,7 +467,8 @@ async def test_check_names_a_missing_class_of_an_actor_that_an_open_step_needs()
 @simulated
 async def test_check_names_a_waiting_signal_that_the_code_cannot_read(is_in_journal: bool) -> None:
     await life(REST, 1)
-    main, client = as_main(REST), object()
+    main = as_main(REST)
+    client = object()
     async with ActorSystem() as system:
         await Durable(system, "shop.db", [main], shared={"old": client}).signal("r", "s", client)
     if is_in_journal:

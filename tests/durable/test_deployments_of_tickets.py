@@ -1,7 +1,7 @@
-"""Three versions of the tickets service under load, with a kill at each deployment, and a rollback.
+"""Three versions of the tickets service under load, with a kill at stuck deployment, and a rollback.
 
 Version 2 is compatible with version 1. Version 3 inserts a step without `free_patched`, so the runs
-of the two are stuck under each other's code, and must lose nothing by that.
+of the two are stuck under stuck other's code, and must lose nothing by that.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ class Deployments:
 
     def __init__(self, journal: Durable, database: Path, front: socket.socket, back: str) -> None:
         self.crowd = Crowd(url(front))
-        self.stuck: list[set[str]] = []  # under each deployment
+        self.stuck: list[set[str]] = []  # under stuck deployment
         self._journal = journal
         self._database = database
         self._front = front
@@ -140,12 +140,12 @@ async def test_no_seat_is_sold_twice_and_no_payment_is_doubled_or_lost(tmp_path:
                     await site.finish_runs(two)
                 with site.serving(three):  # for the runs that the rollback has left stuck
                     await site.finish_runs(three)
-                    claims = {it: (await client.get(f"/seats/{it}")).json() for it in SEATS}
+                    claims = {seat: (await client.get(f"/seats/{seat}")).json() for seat in SEATS}
                 paid: dict[str, int] = (await client.get(f"{url(back)}/paid")).json()
             assert await site.ids("stuck") == set()
             succeeded = await site.ids("succeeded")
 
-    assert [bool(each) for each in site.stuck] == [False, False, True, True]
+    assert [bool(stuck) for stuck in site.stuck] == [False, False, True, True]
     sold = {claim["order"]: seat for seat, claim in claims.items() if claim and not claim["until"]}
     assert set(sold) == succeeded  # a seat has one claim, so no two of these have the same
     assert {order.id for order in crowd.tickets} <= succeeded

@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, slow, ticking, until
@@ -62,32 +62,36 @@ NEWS = topic("news", str)
 SEEN: list[Any] = []
 
 
+class Backend(NamedTuple):
+    kind: str
+    url: str
+
+
 @pytest.fixture(
     params=[
         "sqlite",
-        *(pytest.param(it, marks=pytest.mark.slow) for it in ("temporal", "uncached")),
+        pytest.param("temporal", marks=pytest.mark.slow),
+        pytest.param("uncached", marks=pytest.mark.slow),
     ]
 )
-def url(request: pytest.FixtureRequest) -> str:
-    is_file = request.param == "sqlite"
-    return (
-        "" if is_file else f"{request.param} {request.getfixturevalue('temporal_server').new_url()}"
-    )
+def backend(request: pytest.FixtureRequest) -> Backend:
+    if request.param == "sqlite":
+        return Backend("sqlite", url="")
+    return Backend(request.param, request.getfixturevalue("temporal_server").new_url())
 
 
 @pytest.fixture
-async def engine(url: str, tmp_path: Path) -> AsyncIterator[Engine]:
+async def engine(backend: Backend, tmp_path: Path) -> AsyncIterator[Engine]:
     SEEN.clear()
-    kind, _, url = url.partition(" ")
-    if not kind:
+    if backend.kind == "sqlite":
         yield Engine(tmp_path / "shop.db", {})
         return
-    made = Engine(url, {"store": tmp_path / "shop.db"})
-    if kind == "uncached":
-        made.where = await connected(url, max_cached_workflows=0)
-        made.options["queue"] = url.rpartition("/")[2]
-    yield made
-    await replay(url, made.ended)
+    temporal = Engine(backend.url, {"store": tmp_path / "shop.db"})
+    if backend.kind == "uncached":
+        temporal.where = await connected(backend.url, max_cached_workflows=0)
+        temporal.options["queue"] = backend.url.rpartition("/")[2]
+    yield temporal
+    await replay(backend.url, temporal.ended)
 
 
 async def note_key(hangs_at: int) -> int:
@@ -111,7 +115,8 @@ async def test_a_stored_step_stays_and_one_in_flight_is_repeated_with_its_key(
         await running
     assert await engine.finish(twice) == (1, 3)
     assert await engine.finish(twice) == (1, 3)  # an ended run returns its stored result
-    assert SEEN[0] != SEEN[1] == SEEN[2]
+    assert SEEN[0] != SEEN[1]
+    assert SEEN[1] == SEEN[2]
 
 
 class Relay(Actor[str]):
@@ -155,7 +160,7 @@ async def test_a_replay_decides_as_the_run_did_and_is_silent(
     await engine.suspend(decide)
     await engine.finish(decide, signals="go")
     assert SEEN[1:]
-    assert all(each == SEEN[0] for each in SEEN)
+    assert all(decision == SEEN[0] for decision in SEEN)
     assert caplog.messages.count("decided") == 1
 
 
@@ -184,12 +189,18 @@ async def test_overdue_timers_fire_in_order_and_lose_to_an_earlier_signal(
                 await other.signal(engine.id, "go", "in time")
     is_early = asyncio.get_running_loop().time() - began < 1
     await asyncio.sleep(1.4)  # the downtime
-    expected = ["in time"] if is_early else ["in time", 11]
-    assert await engine.finish(timers, has_signal) in (expected if has_signal else [11])
+    result = await engine.finish(timers, has_signal)
+    if not has_signal:
+        assert result == 11
+    elif is_early:
+        assert result == "in time"
+    else:
+        assert result in {"in time", 11}
 
 
 async def has_timers(durable: Durable, run: str) -> bool:
-    return (status := await durable.status(run)).state != "running" or "timer" in str(status.waits)
+    status = await durable.status(run)
+    return status.state != "running" or "timer" in str(status.waits)
 
 
 async def charge() -> None:
@@ -229,7 +240,7 @@ async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps(engine
         assert await other.cancel(engine.id)
         async with engine.process(holding) as durable:
             await engine.waits(durable, "signal 'undone'")
-            assert await other.cancel(engine.id, force=True)  # not stuck: its finalizer goes on
+            assert await other.cancel(engine.id, force=True)  # not stuck: its finalizer continues
         assert len(SEEN) == 1
         with pytest.raises(RunCancelled):
             await engine.finish(holding, signals="undone")
@@ -254,7 +265,10 @@ async def test_signals_wait_in_order_and_again_carries_them_over(
     async with engine.outsider() as other:
         for value in 1, (2,), "é":
             await other.signal(engine.id, "add", value)
-        await (other.cancel(engine.id) if is_cancelled else other.signal(engine.id, "add"))
+        if is_cancelled:
+            await other.cancel(engine.id)
+        else:
+            await other.signal(engine.id, "add")
     if is_cancelled:
         with pytest.raises(RunCancelled):
             await engine.finish(collect, [])
@@ -265,7 +279,7 @@ async def test_signals_wait_in_order_and_again_carries_them_over(
 def version(*steps: str) -> Any:
     @program
     def changed() -> Do[Any, Any]:
-        said = yield from gather([free_call(slow, each, 0) for each in steps])
+        said = yield from gather([free_call(slow, label, 0) for label in steps])
         yield from free_signal("go")
         return said
 
@@ -274,7 +288,8 @@ def version(*steps: str) -> Any:
 
 async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engine) -> None:
     await engine.suspend(version("a", "b"))
-    async with engine.process(new := version("a", "c")) as durable:
+    new = version("a", "c")
+    async with engine.process(new) as durable:
         await until(durable.check)  # Temporal lists a run a moment after its start
         assert "restore the code" in str((await durable.check())[engine.id])
         with pytest.raises(RunStuck, match=r"call slow.*restore the code"):
@@ -283,7 +298,8 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
         assert status.state == "stuck"
         assert "at position 0.1.0 its journal has `call slow('b', 0)`" in status.reason
         await durable.signal(engine.id, "go")
-    async with engine.outsider(old := version("a", "b")) as other:
+    old = version("a", "b")
+    async with engine.outsider(old) as other:
         assert await other.check() == {}
         with pytest.raises(RunStuck, match="restore the code"):
             await ticking(other.result(engine.id))
@@ -292,7 +308,8 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
 
 async def test_a_step_in_flight_is_not_repeated_by_code_that_does_not_fit(engine: Engine) -> None:
     step = free_call(note_key, 1)
-    async with engine.process(old := as_main(step)) as durable:
+    old = as_main(step)
+    async with engine.process(old) as durable:
         await durable.start(old(), id=engine.id)
         await until(lambda: SEEN)
     with pytest.raises(RunStuck, match="note_key"):
@@ -321,7 +338,7 @@ async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
 
 async def test_a_value_of_almost_the_largest_size_is_stored_and_passed_on(engine: Engine) -> None:
     text = 'é"' * (2**18 - 99)  # almost 1 MiB, and 2.5 MiB if it were escaped again
-    main = as_main(free_call(slow, text, 0).bind(lambda it: free_call(slow, it, 0)))
+    main = as_main(free_call(slow, text, 0).bind(lambda output: free_call(slow, output, 0)))
     assert await engine.finish(main) == text
 
 
@@ -435,8 +452,9 @@ async def test_a_restart_repeats_only_the_failed_step_with_a_new_key(
         assert await engine.finish(shipping, False) == (None, "shipped")
         assert await other.result(engine.id) == (None, "shipped")
         await until(partial(other.runs, "succeeded"))
-        assert [each.id for each in await other.runs()] == [engine.id]
-    assert len(SEEN) == len(set(SEEN)) == 4
+        assert [run.id for run in await other.runs()] == [engine.id]
+    assert len(SEEN) == 4
+    assert len(set(SEEN)) == 4
 
 
 async def slow_to_cancel() -> None:
@@ -486,13 +504,17 @@ async def test_a_restart_passes_a_refund_only_at_a_number_that_its_refusal_lists
         SEEN.append("mended")
         await durable.restart(engine.id, int(at))
         assert await durable.result(engine.id) == ("home", "shipped")
-    assert len(SEEN) == len(set(SEEN)) == 5
+    assert len(SEEN) == 5
+    assert len(set(SEEN)) == 5
     engine.ended.append(engine.id)
 
 
 @program
 def failing(how: str) -> Do[Any, Any]:
-    yield from free_ask(BOOK, Knock()) if how == "failure" else pure(0).map(lambda n: 1 / n)
+    if how == "failure":
+        yield from free_ask(BOOK, Knock())
+    else:
+        yield from pure(0).map(lambda n: 1 / n)
 
 
 async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Engine) -> None:
@@ -501,7 +523,8 @@ async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Eng
             with pytest.raises(error):
                 await durable.run(failing(how), id=engine.id + how)
             status = await durable.status(engine.id + how)
-            assert (status.state, status.program) == ("failed", f"failing({how!r})")
+            assert status.state == "failed"
+            assert status.program == f"failing({how!r})"
             assert error.__name__ in status.reason
         with pytest.raises(ValueError, match=r"belongs to failing\('defect'\), not to"):
             await durable.start(failing("other"), id=f"{engine.id}defect")
@@ -517,7 +540,7 @@ async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("CRITICAL", "effactor.durable")  # xdist cannot send a log with a surrogate
-    main = as_main(free_call(slow, "a\udc80", 0).bind(lambda it: free_call(refuse, it)))
+    main = as_main(free_call(slow, "a\udc80", 0).bind(lambda output: free_call(refuse, output)))
     with pytest.raises(ValueError, match="a\udc80"):
         await engine.finish(main)
 
@@ -551,14 +574,17 @@ def everything(bank: Bank) -> Do[Any, Any, Any]:
 
 
 async def test_each_kind_of_step_is_performed(engine: Engine) -> None:
-    more: Any = {"handlers": {Quote: attrgetter("item")}, "shared": {"bank": (bank := Bank())}}
+    bank = Bank()
+    more: Any = {"handlers": {Quote: attrgetter("item")}, "shared": {"bank": bank}}
     async with ActorSystem() as system:
-        echo, heard = await system.spawn(Echo, "echo"), system.messages(NEWS)
+        echo = await system.spawn(Echo, "echo")
+        heard = system.messages(NEWS)
         async with Durable(system, engine.where, [everything], **engine.options, **more) as durable:
             assert await durable.run(everything(bank), id=engine.id) == ("a", "b", "c", 3)
         engine.ended.append(engine.id)
         async for message in heard:
-            assert (message, echo.is_alive) == ("d", False)
+            assert message == "d"
+            assert echo.is_alive is False
             break
 
 

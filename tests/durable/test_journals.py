@@ -1,4 +1,4 @@
-"""Runs that a release has begun go on under this code, and end as they did under that release.
+"""Runs that a release has begun continue under this code, and end as they did under that release.
 
 If this fails, a change would break running workflows of users: undo it, or read the old format too.
 Never write the file of a published release again.
@@ -30,10 +30,11 @@ async def stuck_runs(path: Path) -> dict[str, RunStuck]:
 
 
 @pytest.mark.parametrize("journal", sorted(JOURNALS.glob("*.sql")), ids=lambda path: path.stem)
-def test_the_runs_of_a_release_go_on(
+def test_the_runs_of_a_release_continue(
     journal: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    load(journal.read_text(encoding="utf-8"), path := tmp_path / "shop.db")
+    path = tmp_path / "shop.db"
+    load(journal.read_text(encoding="utf-8"), path)
     with closing(sqlite3.connect(path)) as db:
         stored = set(db.execute("SELECT run, key FROM events WHERE kind = 'step'"))
     assert asyncio.run(stuck_runs(path)) == {}

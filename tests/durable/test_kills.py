@@ -35,8 +35,8 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def owners(tmp_path: Path) -> Iterator[Owners]:
-    with closing(Owners(tmp_path)) as made:
-        yield made
+    with closing(Owners(tmp_path)) as started:
+        yield started
 
 
 def rows(owners: Owners, sql: str) -> list[Any]:
@@ -103,7 +103,8 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
         # A run that ends is replaced one commit later.
         until(lambda: len(rows(owners, running)) == AT_ONCE)
         assert kill(owners, pid, how) == (0 if is_orderly else -how)
-        stored, unfinished = check_the_life(calls), column(owners, running)
+        stored = check_the_life(calls)
+        unfinished = column(owners, running)
         assert len(unfinished) > AT_ONCE / 2
 
     calls = len(owners.lines("calls"))
@@ -111,15 +112,19 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
     check_the_life(calls)
     assert max(Counter(owners.lines("calls")).values()) > 1, "no call was in flight at a kill"
 
-    loads, runs = Values().loads, column(owners, "SELECT id FROM runs")
+    loads = Values().loads
+    runs = column(owners, "SELECT id FROM runs")
     ledgers = {name: loads(text) for name, text in rows(owners, "SELECT name, state FROM actors")}
     results = dict(rows(owners, "SELECT run, body FROM events WHERE kind = 'end'"))
     for run in runs:
         notes, knocks = ledgers[f"ledger/{run}"]
         assert loads(results[run]) == Succeeded(notes)
-        assert (notes[0], len(notes), notes[-1], knocks) == ("held", 9, "released", KNOCKS)
+        assert notes[0] == "held"
+        assert len(notes) == 9
+        assert notes[-1] == "released"
+        assert knocks == KNOCKS
     assert sorted(ledgers["ledger/all"][0]) == sorted(runs)
-    assert owners.lines("said") == []  # no finaliser has run
+    assert owners.lines("said") == []  # no finalizer has run
     assert owners.lines("log") == []
     assert column(owners, "PRAGMA integrity_check") == ["ok"]
 
@@ -137,14 +142,14 @@ def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> Non
     first = owners.start(lives.own, "first")
     until(lambda: owners.lines("said") and column(owners, "SELECT 1 FROM runs WHERE waits != '[]'"))
     with closing(sqlite3.connect(owners.path, timeout=60)) as db:
-        db.execute(
-            "BEGIN IMMEDIATE"
-        )  # so it is not paused in a transaction, which stops all writers
+        # So that it is not paused in a transaction, which would stop all writers.
+        db.execute("BEGIN IMMEDIATE")
         os.kill(first, signal.SIGSTOP)
     wait_for_the_lock(owners, "second")
     from_outside(owners, lambda durable: durable.signal("first", "go"))
     time.sleep(0.5)  # two more attempts of the second
-    assert (owners.lines("said"), state_of(owners, "first")) == (["first owns"], "running")
+    assert owners.lines("said") == ["first owns"]
+    assert state_of(owners, "first") == "running"
     kill(owners, first)
     until(lambda: state_of(owners, "first") == "succeeded")
 
@@ -170,7 +175,8 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
     owners: Owners, where: str
 ) -> None:
     stuck = "SELECT id FROM runs WHERE state = 'stuck'"
-    (poison := owners.folder / "poison").touch()
+    poison = owners.folder / "poison"
+    (poison).touch()
     assert owners.exit_code(owners.start(lives.start_a_killer, where)) == KILLED_ITSELF
     for _ in range(9):
         assert owners.exit_code(owners.start(lives.own, "other")) == KILLED_ITSELF
@@ -189,7 +195,8 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
 
     for run in "killer", "older waiting", "younger waiting":
         let_go(owners, run)
-    assert state_of(owners, "older ticking") == state_of(owners, "younger ticking") == "running"
+    assert state_of(owners, "older ticking") == "running"
+    assert state_of(owners, "younger ticking") == "running"
 
 
 def test_a_full_disk_gives_one_error_and_loses_nothing(owners: Owners) -> None:
@@ -197,7 +204,8 @@ def test_a_full_disk_gives_one_error_and_loses_nothing(owners: Owners) -> None:
     until(lambda: "running" in owners.lines("said") or owners.has_ended(pid))
     *performed, of_run, of_signal, of_start, _ = owners.lines("said")
     assert 0 < len(performed) < 30
-    assert of_run == of_signal == of_start
+    assert of_signal == of_run
+    assert of_start == of_run
     assert str(owners.path) in of_run
     assert "its disk may be full" in of_run
     assert state_of(owners, "r") == "running"

@@ -152,7 +152,8 @@ async def test_a_step_that_waits_for_a_cancelled_one_does_not_start_meanwhile() 
 @simulated
 async def test_the_last_outcome_is_stored_while_the_run_waits_for_its_losers() -> None:
     body = race(free_call(slow_to_cancel), free_call(Steps().take, "winner", 1))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(2)
         assert [event.kind for event in await events_of(durable)] == ["start", "step"]

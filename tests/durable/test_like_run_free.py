@@ -287,5 +287,6 @@ async def test_a_program_that_is_kept_or_not_needed_is_no_discard() -> None:
         yield from gather(steps).on_interrupt(refund)
         return len(steps)
 
-    async with process(main := as_main(buy())) as durable:
+    main = as_main(buy())
+    async with process(main) as durable:
         assert await durable.run(main(), id="r") == 4

@@ -60,7 +60,8 @@ def test_an_undecodable_outcome_is_one_error(caplog: pytest.LogCaptureFixture) -
             patch.delattr(sys.modules[__name__], "Page")
             await life(body)
 
-    assert isinstance(error := simulate(run).error, RunStuck)
+    error = simulate(run).error
+    assert isinstance(error, RunStuck)
     assert caplog.messages == [str(error)]
 
 
@@ -71,7 +72,8 @@ async def test_a_signal_that_is_stored_as_the_run_ends_is_logged(
         await asyncio.sleep(0)  # behind the start, in the same commit
         await durable.signal("r", "late")
 
-    async with process(main := as_main(pure(None)), path=tmp_path / "shop.db") as durable:
+    main = as_main(pure(None))
+    async with process(main, path=tmp_path / "shop.db") as durable:
         await asyncio.gather(durable.run(main(), id="r"), send(durable))
     assert caplog.messages == ["the run 'r' has ended without receiving [\"signal 'late'\"]"]
 
@@ -79,7 +81,9 @@ async def test_a_signal_that_is_stored_as_the_run_ends_is_logged(
 async def test_cancelling_a_wide_run_takes_linear_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    width, awaited, wait = 100, list[Any](), asyncio.wait
+    width = 100
+    awaited = list[Any]()
+    wait = asyncio.wait
 
     def counting(futures: Any) -> Any:
         awaited.extend(futures)
@@ -139,8 +143,10 @@ async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
 
 
 async def test_force_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
-    path, body = tmp_path / "shop.db", free_call(str).then(free_call(int)).then(free_signal("s"))
-    async with process(main := as_main(body), path=path) as durable:
+    path = tmp_path / "shop.db"
+    body = free_call(str).then(free_call(int)).then(free_signal("s"))
+    main = as_main(body)
+    async with process(main, path=path) as durable:
         await durable.start(main(), id="r")
         while "signal 's'" not in (await durable.status("r")).waits:  # noqa: ASYNC110
             await asyncio.sleep(0.001)

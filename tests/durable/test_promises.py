@@ -191,7 +191,8 @@ async def test_each_kind_of_step_is_stored() -> None:
         return ref, said
 
     async with ActorSystem() as system, Durable(system, "shop.db", [main]) as durable:
-        echo, heard = await system.spawn(Echo, "echo"), system.messages(news)
+        echo = await system.spawn(Echo, "echo")
+        heard = system.messages(news)
         await durable.start(main(), id="r")
         async for message in heard:
             assert message == "c"
@@ -221,7 +222,8 @@ async def test_a_replay_has_the_same_winners_order_time_and_random_numbers() -> 
 
     @program
     def decide() -> Do[None, Any]:
-        jobs, gate = Queue[str](), Semaphore(1)
+        jobs = Queue[str]()
+        gate = Semaphore(1)
 
         def work(label: str, seconds: float) -> Program[None]:
             return free_call(slow, label, seconds).bind(lambda x: gate.with_permit(jobs.put(x)))
@@ -323,7 +325,8 @@ async def test_no_outcome_is_stored_while_the_system_shuts_down(mode: Any) -> No
 
 @simulated
 async def test_a_caller_that_leaves_cancels_nothing() -> None:
-    async with process(main := as_main(free_call(slow, "a", 5))) as durable:
+    main = as_main(free_call(slow, "a", 5))
+    async with process(main) as durable:
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(durable.run(main(), id="r"), 1)
         await asyncio.sleep(10)
@@ -339,7 +342,8 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
         return free_signal(name).timeout(0)  # it is there already
 
     body = free_sleep(10).then(gather([*map(get, "aba"), free_signal("a")], concurrency=1))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         for name, value in ("a", 1), ("b", (2,)), ("a", 3):
             await durable.signal("r", name, value)
@@ -364,7 +368,8 @@ async def test_a_signal_wins_if_it_was_stored_before_the_timeout(after: int, res
 @simulated
 async def test_the_loser_of_a_race_takes_no_signal() -> None:
     body = race(free_signal("a"), free_sleep(1)).then(free_sleep(5)).then(free_signal("a"))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(2)
         await durable.signal("r", "a", 7)
@@ -434,7 +439,8 @@ async def test_a_failed_run_raises_as_run_free_does(body: Any, error: Any, words
 def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     @simulated
     async def run() -> None:
-        async with process(main := as_main(free_sleep(1).then(fail("no")))) as durable:
+        main = as_main(free_sleep(1).then(fail("no")))
+        async with process(main) as durable:
             await durable.start(main(), id="r")
             await durable.signal("r", "typo")
             await asyncio.sleep(2)
@@ -458,7 +464,8 @@ def test_an_ordinary_failure_is_no_error_in_the_log(
 ) -> None:
     @simulated
     async def run() -> None:
-        async with process(main := as_main(free_sleep(1).then(work))) as durable:
+        main = as_main(free_sleep(1).then(work))
+        async with process(main) as durable:
             await durable.start(main(), id="r")
             await asyncio.sleep(5)
 
@@ -468,7 +475,7 @@ def test_an_ordinary_failure_is_no_error_in_the_log(
 
 
 @simulated
-async def test_a_stream_of_a_list_or_of_times_goes_on() -> None:
+async def test_a_stream_of_a_list_or_of_times_is_resumed() -> None:
     def note(text: str) -> Program[int, Any]:
         return free_ask(BOOK, Note(text))
 
@@ -495,12 +502,15 @@ async def test_two_runs_cannot_share_a_semaphore() -> None:
 @simulated
 async def test_status_says_what_a_run_waits_for() -> None:
     body = zip_(free_signal("ok").timeout(DAY), free_call(slow, "a", 60))
-    async with process(main := as_main(body)) as durable, outsider() as other:
+    main = as_main(body)
+    async with process(main) as durable, outsider() as other:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         status = await durable.status("r")
         assert status == await other.status("r")
-    assert (status.id, status.program, status.state) == ("r", "main()", "running")
+    assert status.id == "r"
+    assert status.program == "main()"
+    assert status.state == "running"
     assert sorted(status.waits) == [
         "call slow('a', 60)",
         "signal 'ok'",
@@ -539,10 +549,12 @@ async def test_a_shared_object_is_stored_by_its_name() -> None:
         yield from free_call(bool, client).then(free_sleep(10))
         return client
 
-    async with process(main, shared={"bank": (client := Client())}) as durable:
+    client = Client()
+    async with process(main, shared={"bank": client}) as durable:
         await durable.start(main(client), id="r")
         await asyncio.sleep(1)
     async with outsider(main) as durable:
         assert "add 'bank' to Durable(shared=...)" in str((await durable.check())["r"])
-    async with process(main, shared={"bank": (client := Client())}) as durable:
+    client = Client()
+    async with process(main, shared={"bank": client}) as durable:
         assert await durable.run(main(client), id="r") is client

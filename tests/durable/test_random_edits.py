@@ -29,7 +29,8 @@ async def finish(durable: Durable) -> object:
 async def deploy(old: Node, new: Node, at: float) -> str:
     """Deploy under a run; check it against the new code without a replay; return its fate."""
     outside = Outside()
-    async with process(main := as_main(outside.program(old))) as durable:
+    main = as_main(outside.program(old))
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(at)
         if (await durable.status("r")).state != "running":
@@ -48,7 +49,8 @@ async def deploy(old: Node, new: Node, at: float) -> str:
     assert named == {}
 
     fresh = Outside()
-    async with process(main := as_main(fresh.program(new)), path="fresh.db") as durable:
+    main = as_main(fresh.program(new))
+    async with process(main, path="fresh.db") as durable:
         await durable.start(main(), id="r")
         assert result == await finish(durable)
     assert Counter(outside.effects) == Counter(fresh.effects)
@@ -62,7 +64,8 @@ def fate_of(old: Node, new: Node, at: float) -> str:
     ended = simulate(scenario, jitter=0, max_delay=0)
     if ended.error is not None:
         raise ended.error
-    event(fate := str(ended.value))
+    fate = str(ended.value)
+    event(fate)
     return fate
 
 

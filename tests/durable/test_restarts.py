@@ -166,7 +166,8 @@ async def test_at_repeats_each_later_step_of_a_gather() -> None:
 async def test_a_step_that_at_repeats_gets_a_new_id_from_the_draw_before_it(
     at: int | None, notes: list[str]
 ) -> None:
-    provider, book = Provider("ship"), virtual(Book, "b")
+    provider = Provider("ship")
+    book = virtual(Book, "b")
 
     def charge(once: object) -> Program[int, Any]:
         return free_ask(book, Note("charge"), options=SendOptions(id=str(once)))
@@ -287,7 +288,8 @@ async def test_a_step_that_has_timed_out_keeps_its_key_and_its_timeout_begins_an
 async def test_an_ask_that_has_timed_out_changes_its_actor_once() -> None:
     book = virtual(Book, "b")
     read = free_sleep(20).then(free_ask(book, Read()))
-    async with process(main := as_main(free_ask(book, Note("a", 9), timeout=5))) as durable:
+    main = as_main(free_ask(book, Note("a", 9), timeout=5))
+    async with process(main) as durable:
         with pytest.raises(AskTimeout):
             await durable.run(main(), id="r")
         await asyncio.sleep(20)  # the handler ends
@@ -298,7 +300,8 @@ async def test_an_ask_that_has_timed_out_changes_its_actor_once() -> None:
 async def test_signals_that_came_after_the_failure_are_delivered_again() -> None:
     provider = Provider("book")
     body = provider.step("book", 1).ensure(free_sleep(5)).then(free_signal("go"))
-    async with process(main := as_main(body)) as durable:
+    main = as_main(body)
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(2)
         await durable.signal("r", "go", 7)
@@ -314,7 +317,7 @@ async def test_of_two_restarts_at_once_one_is_refused() -> None:
     await failed(Provider("book").step("book"))
     async with outsider() as other:
         both = await asyncio.gather(other.restart("r"), other.restart("r"), return_exceptions=True)
-    assert sorted(type(each).__name__ for each in both) == ["NoneType", "ValueError"]
+    assert sorted(type(outcome).__name__ for outcome in both) == ["NoneType", "ValueError"]
 
 
 @pytest.mark.parametrize(
@@ -331,7 +334,8 @@ async def test_only_a_failed_run_can_be_restarted(body: Program[Any], words: str
 @simulated
 async def test_prune_keeps_the_replies_that_a_failed_run_may_need() -> None:
     note = free_ask(virtual(Book, "b"), Note("a", 9), timeout=5)
-    async with process(main := as_main(note.ensure(free_sleep(2 * DAY)))) as durable:
+    main = as_main(note.ensure(free_sleep(2 * DAY)))
+    async with process(main) as durable:
         with pytest.raises(AskTimeout):
             await durable.run(main(), id="r")
         await durable.prune(DAY)
@@ -342,8 +346,10 @@ async def test_prune_keeps_the_replies_that_a_failed_run_may_need() -> None:
 def test_the_start_of_a_failed_id_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     @simulated
     async def run() -> None:
-        await failed(body := Provider("book").step("book"))
-        async with process(main := as_main(body)) as durable:
+        body = Provider("book").step("book")
+        await failed(body)
+        main = as_main(body)
+        async with process(main) as durable:
             await durable.start(main(), id="r")
 
     run()
@@ -352,7 +358,8 @@ def test_the_start_of_a_failed_id_is_logged(caplog: pytest.LogCaptureFixture) ->
 
 @simulated
 async def test_result_waits_for_another_process_and_needs_no_program() -> None:
-    async with process(main := as_main(free_sleep(5).then(pure(7)))) as durable:
+    main = as_main(free_sleep(5).then(pure(7)))
+    async with process(main) as durable:
         await durable.start(main(), id="r")
         async with outsider() as other:
             assert await other.result("r") == 7

@@ -25,8 +25,8 @@ from effactor import ActorSystem, Do, Succeeded, free_call, free_signal, program
 from effactor.errors import RunStuck
 from effactor.programs import step_key
 from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
-from effactor_interpreters.durable.travel import Travel
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class Forger:
 async def forge(shop: Engine, key: str, name: str) -> str:
     """Schedule the step `pay(5)` from a foreign workflow, with *name* in the place of "pay"."""
     values = system_of(ActorSystem()).values
-    step = Travel(Programs("test", [paying], values)).dumps(free_call(pay, 5))
+    step = StepCodec(Programs("test", [paying], values)).dumps(free_call(pay, 5))
     arguments = shop.where.rpartition("/")[2], key, step.replace(":pay", f":{name}")
     client = await connected(shop.where)
     async with shop.process(paying), Worker(client, task_queue=shop.id, workflows=[Forger]):
@@ -103,7 +103,8 @@ async def test_a_forged_step_cannot_have_the_key_of_another_workflow(shop: Engin
 
 async def test_an_outcome_can_be_forged(shop: Engine) -> None:
     client = await connected(shop.where)
-    async with shop.process(main := as_main(free_call(slow, "true", DAY))) as durable:
+    main = as_main(free_call(slow, "true", DAY))
+    async with shop.process(main) as durable:
         await durable.start(main(), id=shop.id)
         await shop.waits(durable, "call slow")
         step = client.get_async_activity_handle(workflow_id=shop.id, run_id=None, activity_id="0")
@@ -130,7 +131,8 @@ async def test_foreign_signals_that_cannot_be_decoded_are_set_aside(
 
 async def test_our_own_signal_is_not_set_aside_by_code_that_cannot_decode_it(shop: Engine) -> None:
     await shop.suspend(paying)
-    async with shop.process(paying, shared={"bank": (bank := object())}) as durable:
+    bank = object()
+    async with shop.process(paying, shared={"bank": bank}) as durable:
         pass
     await durable.signal(shop.id, "go", bank)
     with pytest.raises(RunStuck, match="bank"):
@@ -161,13 +163,13 @@ class Scrambling(PayloadCodec, WithSerializationContext):
     @override
     async def encode(self, payloads: Sequence[Payload]) -> list[Payload]:
         metadata = {"encoding": b"scrambled", "context": self._context}
-        texts = (b64encode(each.SerializeToString()) for each in payloads)
+        texts = (b64encode(payload.SerializeToString()) for payload in payloads)
         return [Payload(metadata=metadata, data=text) for text in texts]
 
     @override
     async def decode(self, payloads: Sequence[Payload]) -> list[Payload]:
-        assert all(each.metadata["context"] == self._context for each in payloads)
-        return [Payload.FromString(b64decode(each.data)) for each in payloads]
+        assert all(payload.metadata["context"] == self._context for payload in payloads)
+        return [Payload.FromString(b64decode(payload.data)) for payload in payloads]
 
 
 def decline(text: str) -> None:
@@ -188,15 +190,17 @@ async def all_that_temporal_has(client: Client, run: str) -> bytes:
     handle = client.get_workflow_handle(run)
     records: list[Any] = [(await handle.describe()).raw_description]
     records += (await handle.fetch_history()).events
-    records += [each.raw_info async for each in client.list_workflows(f"WorkflowId = '{run}'")]
-    return b"".join(each.SerializeToString() for each in records)
+    records += [listed.raw_info async for listed in client.list_workflows(f"WorkflowId = '{run}'")]
+    return b"".join(record.SerializeToString() for record in records)
 
 
 async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: Engine) -> None:
     converter = DataConverter(payload_codec=Scrambling())
     shop.options["queue"] = shop.where.rpartition("/")[2]
-    shop.where = client = await Client.connect(shop.where.split("/")[2], data_converter=converter)
-    async with shop.process(old := revealing(decline)) as durable:
+    client = await Client.connect(shop.where.split("/")[2], data_converter=converter)
+    shop.where = client
+    old = revealing(decline)
+    async with shop.process(old) as durable:
         await durable.start(old(HIDDEN), id=shop.id)
         await shop.waits(durable, "signal 'go'")
         await durable.signal(shop.id, "go", HIDDEN)
@@ -242,7 +246,8 @@ def charging(gateway: Gateway, card: Card) -> Do[None]:
 
 
 async def test_no_text_shows_a_shared_object_or_a_hidden_field(shop: Engine) -> None:
-    async with shop.process(charging, shared={"gateway": (gateway := Gateway(HIDDEN))}) as durable:
+    gateway = Gateway(HIDDEN)
+    async with shop.process(charging, shared={"gateway": gateway}) as durable:
         with pytest.raises(ValueError, match="ada"):
             await durable.run(charging(gateway, Card("ada", "4242-4242")), id=shop.id)
     stored = await all_that_temporal_has(await connected(shop.where), shop.id)

@@ -28,7 +28,7 @@ from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, p
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
 from effactor.programs import Again
-from effactor_interpreters.durable.events import Reaction, Wait
+from effactor_interpreters.durable.events import Reaction, RunWait
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.values import shown
 
@@ -83,7 +83,8 @@ async def test_a_run_of_n_steps_has_n_plus_two_commits(
         return await transact(self, function, writes=writes)
 
     body = gather([free_call(abs, number) for number in range(5)], concurrency=1)
-    async with process(main := as_main(body), path=file) as durable:
+    main = as_main(body)
+    async with process(main, path=file) as durable:
         monkeypatch.setattr(Database, "transact", counted)
         await durable.run(main(), id="r")
         assert sum(commits) == 5 + 2
@@ -188,7 +189,8 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
         await waiting(durable)
     turns_at.clear()
     counter = asyncio.ensure_future(count_turns())
-    async with (outsider if how == "check" else process)(long, path=file) as durable:
+    open_durable = outsider if how == "check" else process
+    async with open_durable(long, path=file) as durable:
         if how == "check":
             assert await durable.check() == {}
         await until(lambda: len(turns_at) == len(steps))
@@ -259,7 +261,7 @@ async def test_a_run_has_its_program_its_waits_and_its_reason_as_fields(file: Pa
         await durable.start(counting(0), id="r")
         await waiting(durable)
     [(waits, running_since)] = sql(file, "SELECT waits, state_changed FROM runs")
-    assert Wait(*json.loads(waits)[0]).kind == "signal"
+    assert RunWait(*json.loads(waits)[0]).kind == "signal"
     sql(file, "UPDATE events SET reaction = replace(reaction, 'go', 'stop')")
     async with process(counting, path=file) as durable:
         with pytest.raises(RunStuck):

@@ -58,10 +58,10 @@ from effactor import (
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
-from effactor_interpreters.durable.events import Event
+from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.temporal import worker, workflow
-from effactor_interpreters.durable.temporal.ledger import Ledger, SignalNews
+from effactor_interpreters.durable.temporal.workflow_state import SignalNews, WorkflowState
 from orders import Order
 
 if TYPE_CHECKING:
@@ -85,11 +85,18 @@ async def events_of(engine: Engine) -> list[Any]:
 
 def test_the_server_listens_on_loopback_only(temporal_server: TemporalNode) -> None:
     pid = temporal_server.process.pid
-    own = {str(each.readlink()) for each in Path(f"/proc/{pid}/fd").iterdir() if each.exists()}
-    tables = (each.read_text().splitlines() for each in Path("/proc/net").glob("tcp*"))
-    rows = [line.split() for table in tables for line in table]
-    listeners = [row[1] for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in own]
-    assert {each.partition(":")[0] for each in listeners} == {"0100007F"}
+    descriptors = Path(f"/proc/{pid}/fd").iterdir()
+    open_files = {str(link.readlink()) for link in descriptors if link.exists()}
+    hosts: set[str] = set()
+    for table in Path("/proc/net").glob("tcp*"):
+        for line in table.read_text().splitlines():
+            columns = line.split()
+            local_address = columns[1]
+            is_listening = columns[3] == "0A"
+            inode = columns[9]
+            if is_listening and f"socket:[{inode}]" in open_files:
+                hosts.add(local_address.partition(":")[0])
+    assert hosts == {"0100007F"}  # 127.0.0.1
 
 
 @program
@@ -105,18 +112,26 @@ async def test_temporals_own_tools_show_and_steer_a_run(engine: Engine, end: str
     async with engine.process(order) as durable:
         await durable.start(order("tea"), id=engine.id)
         await engine.waits(durable, "signal 'ok'")
-        arguments = [7] if end == "COMPLETED" else []
-        await (handle.cancel() if end == "CANCELED" else handle.signal("ok", args=arguments))
+        if end == "COMPLETED":
+            await handle.signal("ok", 7)
+        elif end == "FAILED":
+            await handle.signal("ok")
+        else:
+            await handle.cancel()
         results: Any = await asyncio.gather(
             durable.run(order("tea"), id=engine.id), return_exceptions=True
         )
     assert (results[0] == 7) == (end == "COMPLETED")
-    found, events = await handle.describe(), await events_of(engine)
-    assert (found.workflow_type, found.status) == ("order", WorkflowExecutionStatus[end])
-    [step] = [it for it in events if it.HasField("activity_task_scheduled_event_attributes")]
+    description = await handle.describe()
+    events = await events_of(engine)
+    assert description.workflow_type == "order"
+    assert description.status == WorkflowExecutionStatus[end]
+    [step] = [
+        event for event in events if event.HasField("activity_task_scheduled_event_attributes")
+    ]
     assert step.activity_task_scheduled_event_attributes.activity_id == "0"
     assert step.user_metadata.summary.data == b"\"call slow('tea', 0)\""
-    assert any(each.HasField("timer_fired_event_attributes") for each in events)
+    assert any(event.HasField("timer_fired_event_attributes") for event in events)
 
 
 @program
@@ -173,7 +188,7 @@ async def test_heartbeats_keep_a_long_step_on_its_worker(
 
     async def has_beaten() -> bool:
         steps = (await handle.describe()).raw_description.pending_activities
-        return any(each.HasField("last_heartbeat_time") for each in steps)
+        return any(step.HasField("last_heartbeat_time") for step in steps)
 
     async with engine.process(long) as durable:
         await durable.start(long(), id=engine.id)
@@ -235,7 +250,8 @@ async def test_a_client_starts_a_run_and_learns_why_it_was_terminated(engine: En
         handle = (await connected(engine.where)).get_workflow_handle(engine.id)
         await handle.terminate("a detail", reason="too long")
         status = await client.status(engine.id)
-    assert (status.state, status.reason) == ("cancelled", "too long")
+    assert status.state == "cancelled"
+    assert status.reason == "too long"
     with pytest.raises(RunCancelled):
         await engine.finish(order, "tea")
 
@@ -257,10 +273,13 @@ async def test_a_worker_with_no_room_in_its_cache_drops_no_task(engine: Engine, 
     client = await connected(engine.where, max_cached_workflows=cache)
     ids = [f"{engine.id} {number}" for number in range(8)]
     async with process(wide, path=client, queue=engine.id, **engine.options) as durable:
-        await ticking(asyncio.gather(*(durable.run(wide(3, 0), id=each) for each in ids)))
-    for engine.id in ids:
+        await ticking(asyncio.gather(*(durable.run(wide(3, 0), id=run) for run in ids)))
+    for run in ids:
+        engine.id = run
         events = await events_of(engine)
-        assert not any(it.HasField("workflow_task_timed_out_event_attributes") for it in events)
+        assert not any(
+            event.HasField("workflow_task_timed_out_event_attributes") for event in events
+        )
 
 
 @dataclass(frozen=True)
@@ -283,7 +302,9 @@ async def test_a_worker_without_a_handler_leaves_its_step_to_one_that_has_it(
         await durable.start(main(), id=engine.id)
 
         async def is_refused() -> bool:
-            return any(b"handlers=" in it.SerializeToString() for it in await events_of(engine))
+            return any(
+                b"handlers=" in event.SerializeToString() for event in await events_of(engine)
+            )
 
         await until(is_refused)
     async with engine.process(main, handlers=handlers) as durable:
@@ -362,7 +383,8 @@ async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
         return await execute()
 
     await intercepted(engine, vanish)
-    async with engine.process(main := as_main(free_call(length, "abc"))) as durable:
+    main = as_main(free_call(length, "abc"))
+    async with engine.process(main) as durable:
         with pytest.raises(RunStuck, match="lost 5 times during the step `call length"):
             await ticking(durable.run(main(), id=engine.id))
         assert CALLS == ["lost"] * 5
@@ -386,7 +408,8 @@ async def test_steps_that_were_lost_twice_are_repeated_one_at_a_time(
     lost: list[str] = []
 
     async def vanish_twice(execute: Callable[[], Awaitable[Any]]) -> Any:
-        lost.append(position := activity.info().activity_id)
+        position = activity.info().activity_id
+        lost.append(position)
         if len(lost) == 4:
             monkeypatch.undo()
         if lost.count(position) <= 2:
@@ -416,7 +439,8 @@ async def test_a_worker_that_was_paused_does_not_begin_a_step_that_is_stored(
             marks.append("ended")
 
     await intercepted(engine, pause_the_first)
-    async with engine.process(main := as_main(free_call(block, "step", 0))) as durable:
+    main = as_main(free_call(block, "step", 0))
+    async with engine.process(main) as durable:
         await ticking(durable.run(main(), id=engine.id))
         marks.append("resumed")
         await until(lambda: "ended" in marks)
@@ -433,7 +457,8 @@ def long_text_or_failure(number: int) -> str:
 async def test_a_restart_copies_a_journal_that_is_larger_than_a_payload(engine: Engine) -> None:
     CALLS.clear()
     steps = [free_call(long_text_or_failure, number).map(len) for number in range(4)]
-    async with engine.process(main := as_main(gather(steps, concurrency=1))) as durable:
+    main = as_main(gather(steps, concurrency=1))
+    async with engine.process(main) as durable:
         with pytest.raises(BusyError):
             await durable.run(main(), id=engine.id)
         await durable.restart(engine.id)
@@ -522,9 +547,9 @@ async def test_a_server_that_is_lost_ends_the_wait_and_the_worker(
 
 
 def test_signals_that_again_carries_over_come_before_newer_ones() -> None:
-    start = Event(0, 0.0, "start", "main")
-    ledger = Ledger(journal=[start, Event(1, 0.0, "signal", "add", body="1")])
-    ledger.receive_signal("add", [SignalNews("add", "2").payload()])
-    ledger._begin_again(ProgramCall("main", "main()", "", "[]"), [1])  # pyright: ignore[reportPrivateUsage]
-    signals = [news.body for news in ledger.inbox.values() if isinstance(news, SignalNews)]
+    start = JournalEvent(0, 0.0, "start", "main")
+    state = WorkflowState(journal=[start, JournalEvent(1, 0.0, "signal", "add", body="1")])
+    state.receive_signal("add", [SignalNews("add", "2").payload()])
+    state._begin_again(ProgramCall("main", "main()", "", "[]"), [1])  # pyright: ignore[reportPrivateUsage]
+    signals = [news.body for news in state.inbox.values() if isinstance(news, SignalNews)]
     assert signals == ["1", "2"]

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 async def test_killed_workers_cause_no_wrong_result(
     temporal_server: TemporalNode, postgres_url: str
 ) -> None:
-    url, kills = temporal_server.new_url(), scaled(2)
+    url = temporal_server.new_url()
+    kills = scaled(2)
     ids = [uuid4().hex for _ in range(24)]
     workers: list[Process] = []
     readers: list[asyncio.Task[None]] = []
@@ -48,15 +49,15 @@ async def test_killed_workers_cause_no_wrong_result(
             await start_worker()
         async with ActorSystem() as system:
             durable = Durable(system, url, [rounds])
-            for run, each in enumerate(ids):
-                await durable.start(rounds(run, kills), id=each)
+            for run, run_id in enumerate(ids):
+                await durable.start(rounds(run, kills), id=run_id)
             for round_ in range(kills):
-                await asyncio.gather(*(durable.signal(each, "go") for each in ids))
+                await asyncio.gather(*(durable.signal(run_id, "go") for run_id in ids))
                 await until(lambda: round_ in busy)  # noqa: B023 - it is awaited at once
                 await start_worker()
             client = await connected(url)
-            for each in ids:
-                await ticking(client.get_workflow_handle(each).result())
+            for run_id in ids:
+                await ticking(client.get_workflow_handle(run_id).result())
     finally:
         for worker in workers:
             if worker.returncode is None:
@@ -67,8 +68,8 @@ async def test_killed_workers_cause_no_wrong_result(
         await asyncio.gather(*readers)
 
     async with process(rounds, path=url, store=postgres_url) as durable:
-        for run, each in enumerate(ids):
-            assert await durable.run(rounds(run, kills), id=each) == list(range(kills))
+        for run, run_id in enumerate(ids):
+            assert await durable.run(rounds(run, kills), id=run_id) == list(range(kills))
     async with ActorSystem(store=postgres_url) as system:
         books = [await system.run_free(free_ask(virtual(Book, str(n)), Read())) for n in range(4)]
     notes = [note for book in books for note in book]

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
 
-    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.journal import Journal
 
 P = ParamSpec("P")
@@ -121,7 +121,7 @@ def journal_of(durable: Durable) -> Journal:
     return engine.journal
 
 
-async def events_of(durable: Durable, run: str = "r") -> list[Event]:
+async def events_of(durable: Durable, run: str = "r") -> list[JournalEvent]:
     """Read the journal of a run on SQLite."""
     return (await journal_of(durable).events(run)).events
 

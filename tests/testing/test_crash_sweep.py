@@ -46,7 +46,7 @@ from effactor_interpreters.durable.performer import Performer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.steps import DurableStep
 
 LEDGER = virtual(Ledger, "ada")
 
@@ -131,7 +131,7 @@ def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
 def test_it_finds_a_fault_of_the_performer(
     fault: str | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def faulty(self: Performer, step: Step) -> Any:
+    def faulty(self: Performer, step: DurableStep) -> Any:
         if fault == "a plain tell" and type(step.operation) is Tell:
             return step.operation
         if fault == "no stable ids":

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from effactor.errors import RunStuck, Undecodable
 from effactor_interpreters.durable.engine import check_open_steps, take_turns
-from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Engine, Environment, RunSnapshot

@@ -15,11 +15,11 @@ from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.performer import LOG, error_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.events import Event
-    from effactor_interpreters.durable.machine import Machine
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.performer import Performer
     from effactor_interpreters.durable.programs import ProgramCall, Programs
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.store import Store
 
@@ -54,10 +54,10 @@ class RunStatus:
 class RunObserver(Protocol):
     """Learns what the runs on SQL do, as the crash sweep needs to. It must change nothing."""
 
-    def reacted(self, machine: Machine, event: Event) -> None:
+    def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Learn of an event that is not stored yet, with the program's reaction to it."""
 
-    def performs(self, step: Step) -> None:
+    def performs(self, step: DurableStep) -> None:
         """Learn that a step starts."""
 
 
@@ -92,7 +92,7 @@ class RunSnapshot(NamedTuple):
         signals: The encoded values of signals that have not reached the journal yet.
     """
 
-    journal: Sequence[Event]
+    journal: Sequence[JournalEvent]
     signals: Sequence[str] = ()
 
 

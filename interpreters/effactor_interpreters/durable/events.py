@@ -26,7 +26,7 @@ to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).e
 _END_OF_9999: Final = 253_402_300_799
 
 
-class Event(NamedTuple):
+class JournalEvent(NamedTuple):
     """Something that has happened to a run.
 
     Attributes:
@@ -57,7 +57,7 @@ class Event(NamedTuple):
     is_settled: bool = False
 
 
-class Entry(NamedTuple):
+class JournalEntry(NamedTuple):
     """Something that a program has begun.
 
     Attributes:
@@ -99,8 +99,8 @@ class Reaction:
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
 
-    # Not `dict[str, Entry]` as a factory: to call that takes ten times as long, at each step.
-    begun: dict[str, Entry] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    # Not `dict[str, JournalEntry]` as a factory: calling that takes ten times as long.
+    begun: dict[str, JournalEntry] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     cancelled: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
@@ -126,14 +126,14 @@ class Reaction:
         """Decode it; raise `ValueError` if the text is damaged."""
         try:
             parts = from_json(text)
-            entries = [Entry(**fields) for fields in parts.pop("begun", ())]
+            entries = [JournalEntry(**fields) for fields in parts.pop("begun", ())]
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
 
 
-def _without_empty(entry: Entry) -> dict[str, object]:
-    return {name: value for name, value in zip(Entry._fields, entry, strict=True) if value}
+def _without_empty(entry: JournalEntry) -> dict[str, object]:
+    return {name: value for name, value in zip(JournalEntry._fields, entry, strict=True) if value}
 
 
 class TimeoutRank(NamedTuple):
@@ -162,7 +162,7 @@ class FailurePoint(NamedTuple):
     is_in_body: bool
 
 
-class Wait(NamedTuple):
+class RunWait(NamedTuple):
     """Something for which a run waits.
 
     Attributes:

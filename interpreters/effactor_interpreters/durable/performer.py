@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
 
@@ -96,7 +96,7 @@ class Performer:
         # The reason for each key. This code would only have the effect again, and fail again.
         self._unstorable: dict[str, str] = {}
 
-    async def perform(self, step: Step) -> StepOutcome:
+    async def perform(self, step: DurableStep) -> StepOutcome:
         """Perform a step. It is cancelled if the system closes, or suspends a run that it awaits.
 
         Raises:
@@ -120,7 +120,7 @@ class Performer:
                 raise OutcomeUnstorable(reason) from None
         return StepOutcome(body, error if isinstance(error, BaseException) else None)
 
-    async def _exit_of(self, step: Step) -> Exit[Any, Any]:
+    async def _exit_of(self, step: DurableStep) -> Exit[Any, Any]:
         current_key.set(step.key)
         if self._system.closing:
             raise asyncio.CancelledError
@@ -130,7 +130,7 @@ class Performer:
             raise asyncio.CancelledError
         return outcome
 
-    def _raise_if_no_outcome(self, step: Step, error: object) -> None:
+    def _raise_if_no_outcome(self, step: DurableStep, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
         if any(isinstance(link, RunSuspended) for link in causes_of(error)):
             if self.is_suspending:
@@ -164,7 +164,7 @@ class Performer:
                 return f"the arguments of a step do not fit its function: {misfit}"
         return None
 
-    def _program(self, step: Step) -> Program[Any, Any]:
+    def _program(self, step: DurableStep) -> Program[Any, Any]:
         operation = step.operation
         if isinstance(operation, Perform):
             name = f"perform {class_of(operation.effect).__name__}"
@@ -212,14 +212,14 @@ def _with_id(options: SendOptions | None, key: str) -> SendOptions:
     return options if options.id else replace(options, id=key)
 
 
-def _unstorable(step: Step, refusal: Unencodable) -> str:
+def _unstorable(step: DurableStep, refusal: Unencodable) -> str:
     return (
         f"the step `{step.text}` has had its effect, but its outcome cannot be stored: "
         f"{refusal.reason}; the next process performs the step again, with the same key"
     )
 
 
-def _outcome_of_tell(step: Step, error: object) -> Exit[None, Any]:
+def _outcome_of_tell(step: DurableStep, error: object) -> Exit[None, Any]:
     """Return the outcome of a tell: as elsewhere, only a full mailbox is an error of the sender."""
     if isinstance(error, MailboxFull):
         return Died(error)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from effactor.errors import Timeout
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.events import Entry, EntryKind
+    from effactor_interpreters.durable.events import EntryKind, JournalEntry
     from effactor_interpreters.runtime.world import Timer
 
 PAUSE: Final = "~"
@@ -40,7 +40,7 @@ class BranchOwner(Protocol):
 
     def begin_branches(
         self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
-    ) -> Entry:
+    ) -> JournalEntry:
         """Begin a group or a fork."""
         ...
 

@@ -26,12 +26,12 @@ from effactor.programs._sending import Tell
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable import positions
 from effactor_interpreters.durable.events import (
-    Entry,
-    Event,
-    Wait,
+    JournalEntry,
+    JournalEvent,
+    RunWait,
 )
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.steps import STEPS, Step, is_immutable, shown_arguments
+from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind
     from effactor_interpreters.durable.positions import NumberedBranch
-    from effactor_interpreters.durable.recorder import Recorder
+    from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
     from effactor_interpreters.fibers.carrying import Carrier
     from effactor_interpreters.fibers.stepping import Request
     from effactor_interpreters.runtime.world import Timer
@@ -63,7 +63,7 @@ class _OpenRequest(NamedTuple):
     """A step, or a wait for a signal, that has no outcome yet."""
 
     request: Request
-    entry: Entry
+    entry: JournalEntry
 
 
 class RequestOwner(Protocol):
@@ -80,7 +80,7 @@ class RequestOwner(Protocol):
         ...
 
     @property
-    def event(self) -> Event:
+    def event(self) -> JournalEvent:
         """The event to which the program reacts."""
         ...
 
@@ -110,7 +110,7 @@ class Requests:
     """
 
     def __init__(
-        self, run: RequestOwner, recorder: Recorder, values: Values, carrier: Carrier | None
+        self, run: RequestOwner, recorder: ReactionRecorder, values: Values, carrier: Carrier | None
     ) -> None:
         self.timers: Final = RunTimers()
         self.first_seed: str = ""
@@ -123,13 +123,13 @@ class Requests:
         self._open: dict[str, _OpenRequest] = {}  # by position
         self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
         self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
-        self._unread: dict[str, deque[Event]] = {}  # by the name of the signal
-        self._new_steps: dict[str, Step] = {}
+        self._unread: dict[str, deque[JournalEvent]] = {}  # by the name of the signal
+        self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
 
     # ------------------------------------------------------------ what is open
 
-    def take_steps(self) -> list[Step]:
+    def take_steps(self) -> list[DurableStep]:
         """Return the open steps that were not taken before."""
         steps = list(self._new_steps.values())
         self._new_steps.clear()
@@ -154,14 +154,14 @@ class Requests:
         """List the operations of the open steps and waits."""
         return [waiting.request.operation for waiting in self._open.values()]
 
-    def unread_signals(self) -> list[Event]:
+    def unread_signals(self) -> list[JournalEvent]:
         """Return the signals that the program has not received, the oldest first."""
         return sorted(chain.from_iterable(self._unread.values()))
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
         entries = (waiting.entry for waiting in self._open.values())
-        waits = (Wait(entry.position, entry.kind, entry.text) for entry in entries)
+        waits = (RunWait(entry.position, entry.kind, entry.text) for entry in entries)
         return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
 
     def text_at(self, position: str) -> str:
@@ -184,7 +184,7 @@ class Requests:
             self._report_changed_arguments(request.operation, entry)
         request.settle(outcome)
 
-    def _report_changed_arguments(self, operation: Any, entry: Entry) -> None:
+    def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
         """Log a change that a replay will not see. The effect has happened, so nothing stops."""
         arguments = STEPS[class_of(operation)](operation, self._values).arguments
         if is_immutable(arguments):
@@ -198,7 +198,7 @@ class Requests:
         )
         LOG.error(text, entry.text, quoted(self._run.run))
 
-    def add_signal(self, signal: Event) -> None:
+    def add_signal(self, signal: JournalEvent) -> None:
         """Give a signal to the wait that has waited longest, or keep it for the next one."""
         self._unread.setdefault(signal.key, deque()).append(signal)
         self._deliver(signal.key)
@@ -259,11 +259,11 @@ class Requests:
 
     def _numbered(
         self, branch: NumberedBranch, kind: EntryKind, name: str, digest: str = "", text: str = ""
-    ) -> Entry:
+    ) -> JournalEntry:
         """Make the entry for the next position of a branch."""
         call = branch.take_call()
         call_digest = "" if call is None else self._values.digest(call)
-        return Entry(branch.take_position(), kind, name, digest, text, None, call_digest)
+        return JournalEntry(branch.take_position(), kind, name, digest, text, None, call_digest)
 
     def _begin_step(self, request: Request, branch: NumberedBranch) -> None:
         operation = request.operation
@@ -275,7 +275,7 @@ class Requests:
             request.die(Unencodable(request.describe(), f"{way_out}: {error.reason}"))
             return
 
-        def described(entry: Entry) -> Entry:
+        def described(entry: JournalEntry) -> JournalEntry:
             arguments = shown_arguments(operation)
             seed = self.restart_seed[:_SEED_LENGTH_IN_KEY]
             return entry._replace(text=request.describe(), arguments=arguments, seed=seed)
@@ -287,7 +287,7 @@ class Requests:
         key = f"{self._run.run}/{key_seed}/{position}"
         trace = {} if self._carrier is None else self._carrier.headers()
         self._open[position] = _OpenRequest(request, entry)
-        self._new_steps[position] = Step(position, key, operation, entry.text, trace)
+        self._new_steps[position] = DurableStep(position, key, operation, entry.text, trace)
         request.began = identity.name, self._run.event.at
         request.is_interruptible = class_of(operation) is not Tell
         request.on_withdraw = partial(self._cancel_step, position)
@@ -297,7 +297,7 @@ class Requests:
         if self._new_steps.pop(position, None) is None:
             self._cancelled_steps.append(position)
 
-    def _note_cancelled(self, entry: Entry) -> None:
+    def _note_cancelled(self, entry: JournalEntry) -> None:
         self._closed_texts[entry.position] = entry.text
         self._recorder.cancel(entry.position)
 
@@ -308,7 +308,7 @@ class Requests:
             if self._recorder.has_skipped(position, branch.next_position):
                 request.answer()
                 return
-            entry = Entry(position, "pause", "pause", text=f"pause {sleep.seconds:g} s")
+            entry = JournalEntry(position, "pause", "pause", text=f"pause {sleep.seconds:g} s")
         else:
             entry = self._numbered(branch, "sleep", "sleep", text=request.describe())
         position = self._recorder.begin(entry).position
@@ -356,7 +356,7 @@ class Requests:
 
     def begin_branches(
         self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
-    ) -> Entry:
+    ) -> JournalEntry:
         """Begin a group or a fork."""
         entry = self._numbered(branch, kind, name, text=name)
         return self._recorder.begin(entry._replace(concurrency=concurrency))

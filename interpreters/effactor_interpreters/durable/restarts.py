@@ -26,8 +26,8 @@ from effactor.errors import Failed, HandlerFailed
 from effactor_interpreters.durable.events import (
     SUCCEEDED,
     UNANSWERED,
-    Event,
     FailurePoint,
+    JournalEvent,
     Reaction,
 )
 from effactor_interpreters.fibers.signals import Interruption
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from effactor.errors import Timeout
-    from effactor_interpreters.durable.events import Entry
+    from effactor_interpreters.durable.events import JournalEntry
 
 _MAX_ERRORS: Final = 100  # errors; a run that retries for weeks must not keep them all
 _LONGEST_CHAIN: Final = 50
@@ -125,10 +125,10 @@ class RestartPlan(NamedTuple):
     """
 
     cut: int
-    reopened: list[Event]
-    added: list[Event]
+    reopened: list[JournalEvent]
+    added: list[JournalEvent]
 
-    def applied_to(self, events: Sequence[Event]) -> list[Event]:
+    def applied_to(self, events: Sequence[JournalEvent]) -> list[JournalEvent]:
         """Return the new journal."""
         kept = list(events[: self.cut])
         for event in self.reopened:
@@ -137,7 +137,7 @@ class RestartPlan(NamedTuple):
 
 
 def plan_restart(
-    run: str, events: Sequence[Event], at: int | None, *, seed: str, now: float
+    run: str, events: Sequence[JournalEvent], at: int | None, *, seed: str, now: float
 ) -> RestartPlan:
     """Plan the restart of a failed run, whose last event is its end.
 
@@ -180,7 +180,7 @@ def plan_restart(
     what = f"restart after {end.what}"
     if later_steps:
         what += f", and after {_listed(later_steps)}"
-    added = [Event(cut, now, "restart", what=what, body=end.body, detail=seed)]
+    added = [JournalEvent(cut, now, "restart", what=what, body=end.body, detail=seed)]
     begun_at = {position: n for n, reaction in enumerate(kept) for position in reaction.begun}
     for event in events[cut:]:
         is_outcome = event.kind == "step" and event.key in begun_at
@@ -203,19 +203,19 @@ def plan_restart(
     return RestartPlan(cut, replacements, added)
 
 
-def _steps_in(reactions: Sequence[Reaction]) -> list[Entry]:
+def _steps_in(reactions: Sequence[Reaction]) -> list[JournalEntry]:
     entries = (entry for reaction in reactions for entry in reaction.begun.values())
     return [entry for entry in entries if entry.kind == "step"]
 
 
-def _listed(steps: list[Entry]) -> str:
+def _listed(steps: list[JournalEntry]) -> str:
     texts = [f"`{entry.text}`" for entry in steps[:_MAX_LISTED_STEPS]]
     if len(steps) > _MAX_LISTED_STEPS:
         texts.append(f"{len(steps) - _MAX_LISTED_STEPS} more")
     return ", ".join(texts)
 
 
-def _numbered(events: Sequence[Event]) -> str:
+def _numbered(events: Sequence[JournalEvent]) -> str:
     """List the last steps with their numbers: on Temporal, no command shows them."""
     steps = [event for event in events if event.kind == "step"][-_MAX_NUMBERED_STEPS:]
     if not steps:
@@ -223,10 +223,13 @@ def _numbered(events: Sequence[Event]) -> str:
     return ", ".join(f"{step.detail} `{step.what}` (at={step.number})" for step in steps)
 
 
-def _refusal(run: str, later_steps: list[Entry], events: Sequence[Event], cut: int) -> str:
+def _refusal(
+    run: str, later_steps: list[JournalEntry], events: Sequence[JournalEvent], cut: int
+) -> str:
     return (
         f"restart: the run {quoted(run)} has failed at event {cut}, and has then performed "
-        f"{_listed(later_steps)}, which may have undone earlier steps; choose the event with at=: each "
-        "step from that number on is performed again with a new key, also one that has succeeded, "
-        f"and at={events[-1].number} repeats none; its last steps are {_numbered(events)}"
+        f"{_listed(later_steps)}, which may have undone earlier steps; choose the event with at=: "
+        "each step from that number on is performed again with a new key, also one that has "
+        f"succeeded, and at={events[-1].number} repeats none; its last steps are "
+        f"{_numbered(events)}"
     )

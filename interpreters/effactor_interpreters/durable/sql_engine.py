@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._exits import Interrupted
-from effactor_interpreters.durable.driver import Driver, ResumeLimits
 from effactor_interpreters.durable.engine import RunSnapshot, not_failed, not_open
 from effactor_interpreters.durable.journal import Journal
-from effactor_interpreters.durable.machine import Ending
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.sql_driver import ResumeLimits, SqlDriver
+from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage.database import LOCK_TIMEOUT
 
 if TYPE_CHECKING:
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.engine import Environment, RunStatus, StartedRun, State
     from effactor_interpreters.durable.journal import InboxKind
-    from effactor_interpreters.durable.machine import Machine
     from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.store import Store
 
@@ -53,8 +53,8 @@ class SqlEngine:
         self._limits = ResumeLimits(asyncio.Semaphore(_LOADED_AT_ONCE), asyncio.Lock())
         self._is_owner = False
         self._is_driving = False  # from `open` until `suspend`
-        self._drivers: dict[str, Driver] = {}
-        self._driver_tasks: dict[Driver, asyncio.Task[str]] = {}
+        self._drivers: dict[str, SqlDriver] = {}
+        self._driver_tasks: dict[SqlDriver, asyncio.Task[str]] = {}
         self._other_tasks: dict[asyncio.Task[Any], None] = {}
 
     @property
@@ -81,7 +81,7 @@ class SqlEngine:
             if run.resumes >= _SUSPECT_RESUMES:
                 self._drive(run.id, partial(self._resume_alone, suspects_turn))
             else:
-                self._drive(run.id, Driver.resume)
+                self._drive(run.id, SqlDriver.resume)
         if self._database.is_file:
             _ = self._spawn(self._watch_inbox(seen))
 
@@ -157,12 +157,12 @@ class SqlEngine:
     def _drive(
         self,
         run: str,
-        work: Callable[[Driver], Coroutine[Any, Any, str]],
+        work: Callable[[SqlDriver], Coroutine[Any, Any, str]],
         context: Context | None = None,
-    ) -> Driver:
+    ) -> SqlDriver:
         """Return the driver of a run; if there is none, make one that does this *work*."""
         if run not in self._drivers:
-            driver = Driver(run, self._environment, self.journal, self._limits)
+            driver = SqlDriver(run, self._environment, self.journal, self._limits)
             task = asyncio.create_task(work(driver), context=context or self._context.copy())
             task.add_done_callback(partial(self._finished, run))
             self._drivers[run] = driver
@@ -175,9 +175,9 @@ class SqlEngine:
         driver.finished(task)
         # An item has reached the inbox too late for the ended driver: a restart, for example.
         if driver.was_woken and self._is_driving:
-            self._drive(run, Driver.resume)
+            self._drive(run, SqlDriver.resume)
 
-    async def _resume_alone(self, turn: asyncio.Lock, driver: Driver) -> str:
+    async def _resume_alone(self, turn: asyncio.Lock, driver: SqlDriver) -> str:
         """Resume a run that may have killed its process alone, so that no other is blamed."""
         is_harmless = asyncio.Event()
         driver.on_harmless = is_harmless.set
@@ -195,7 +195,7 @@ class SqlEngine:
         if run in self._drivers:
             self._drivers[run].wake()
         elif self._is_driving:
-            self._drive(run, Driver.resume)
+            self._drive(run, SqlDriver.resume)
 
     async def _watch_inbox(self, seen: int) -> None:
         """Notice the signals, cancellations and restarts of other processes."""
@@ -227,13 +227,13 @@ class SqlEngine:
     async def _create(self, run: str, call: ProgramCall, context: Context) -> StartedRun:
         started, start = await self.journal.create(run, call)
         if start is not None and self._is_driving:
-            self._drive(run, partial(Driver.start, start=start), context)
+            self._drive(run, partial(SqlDriver.start, start=start), context)
         return started
 
     async def result(self, run: str) -> str:
         """Wait for the encoded exit of a run."""
         if run in self._drivers or self._is_driving:
-            return await self._drive(run, Driver.resume).result()
+            return await self._drive(run, SqlDriver.resume).result()
         while True:
             status = await self.journal.status(run)
             body = await self.journal.exit_body(run)

@@ -25,7 +25,7 @@ _SHOWN_ARGUMENTS: Final = 20
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, NoneType})
 
 
-class Step(NamedTuple):
+class DurableStep(NamedTuple):
     """A step that an engine is to perform.
 
     Attributes:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
 
-from effactor_interpreters.durable.events import TimeoutRank, Wait
+from effactor_interpreters.durable.events import RunWait, TimeoutRank
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -136,6 +136,6 @@ class RunTimers:
             return equally_long[-1]
         return siblings[-1]
 
-    def waits(self) -> Iterator[Wait]:
+    def waits(self) -> Iterator[RunWait]:
         """List the open timers for readers."""
-        return (Wait(timer.position, "timer", timer.text, timer.due) for timer in self)
+        return (RunWait(timer.position, "timer", timer.text, timer.due) for timer in self)

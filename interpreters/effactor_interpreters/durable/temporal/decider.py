@@ -20,29 +20,29 @@ from typing import TYPE_CHECKING, Final, final
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
 from effactor_interpreters.durable.engine import take_turns
-from effactor_interpreters.durable.events import Event, Reaction
-from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.events import JournalEvent, Reaction
 from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.temporal.history import WorkflowReader
-from effactor_interpreters.durable.temporal.ledger import (
+from effactor_interpreters.durable.temporal.workflow_state import (
     IN_JOURNAL,
     START,
     CancelNews,
     DecidedEvent,
-    Decision,
     SignalNews,
     StartNews,
     StepNews,
     StepOrder,
+    WorkflowDecision,
 )
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.step_codec import StepCodec
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.durable.temporal.history import PendingStep
-    from effactor_interpreters.durable.temporal.ledger import Ledger
-    from effactor_interpreters.durable.travel import Travel
+    from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
 
 _MAX_LOSSES: Final = 5
 # Bytes of the steps in flight. Temporal takes 2,000 activities, and 4 MiB of commands at once.
@@ -63,7 +63,7 @@ class WorkerState:
     Attributes:
         environment: The code.
         connection: To its task queue.
-        travel: Encodes and decodes steps.
+        step_codec: Encodes and decodes steps.
         opened_at: When the worker was started.
         refused: The keys of the steps that this code cannot perform.
         errors: What the latest failed steps have raised here, by key. Frames cannot be stored.
@@ -72,7 +72,7 @@ class WorkerState:
 
     environment: Environment
     connection: TemporalConnection
-    travel: Travel
+    step_codec: StepCodec
     opened_at: float
     refused: set[str] = field(default_factory=set[str])
     errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
@@ -101,7 +101,7 @@ class Decider:
         # The count and the time of its last decision. Another worker's may be stored instead.
         self._decisions = 0
         self._decided_at = 0.0
-        self._steps: dict[str, Step] = {}  # that are open, by position
+        self._steps: dict[str, DurableStep] = {}  # that are open, by position
         self._sources: dict[int, str] = {}  # the id of the news of each new event, by its number
 
     def close(self) -> None:
@@ -110,7 +110,7 @@ class Decider:
             self.machine.close()
         self.machine = None
 
-    async def decide(self, state: Ledger, now: float) -> Decision:
+    async def decide(self, state: WorkflowState, now: float) -> WorkflowDecision:
         """Decide about all news of a workflow, or raise `RunStuck`."""
         try:
             machine = await self.feed(state, now)
@@ -128,7 +128,7 @@ class Decider:
 
     # ------------------------------------------------------------ news
 
-    async def feed(self, state: Ledger, now: float) -> Machine:
+    async def feed(self, state: WorkflowState, now: float) -> Machine:
         """Bring the machine up to date with the journal and the news, or raise `RunStuck`."""
         machine = self.machine
         self._sources = {}
@@ -150,18 +150,18 @@ class Decider:
                 self._check_repetition(step, state)
         return machine
 
-    def _is_up_to_date(self, state: Ledger) -> bool:
+    def _is_up_to_date(self, state: WorkflowState) -> bool:
         if state.last is None or START in state.inbox:
             return False
         return state.decisions == self._decisions and state.last.at == self._decided_at
 
-    async def _replayed(self, state: Ledger, now: float) -> Machine:
+    async def _replayed(self, state: WorkflowState, now: float) -> Machine:
         self.close()
         self._steps = {}
         journal = state.journal
         start = state.inbox.get(START)
         if isinstance(start, StartNews):
-            journal = [Event(0, now, "start", start.name, body=start.body)]
+            journal = [JournalEvent(0, now, "start", start.name, body=start.body)]
             self._sources[0] = START
         environment = self._worker.environment
         self.machine = Machine(self._run, environment, journal, is_silent=self._is_silent)
@@ -181,7 +181,7 @@ class Decider:
         }
         self._steps |= {step.position: step for step in machine.take_steps()}
 
-    def _check_repetition(self, step: Step, state: Ledger) -> None:
+    def _check_repetition(self, step: DurableStep, state: WorkflowState) -> None:
         """Raise `RunStuck` unless a step that has ended without an outcome may start again."""
         news = _news_of_open_step(state, step.position)
         if news is None:
@@ -202,7 +202,7 @@ class Decider:
 
     # ------------------------------------------------------------ timers
 
-    async def _are_timers_held(self, machine: Machine, state: Ledger, now: float) -> bool:
+    async def _are_timers_held(self, machine: Machine, state: WorkflowState, now: float) -> bool:
         due = machine.timers.next_due()
         if due is None or due > now:
             return False
@@ -235,7 +235,9 @@ class Decider:
 
     # ------------------------------------------------------------ the decision
 
-    def _conclude(self, machine: Machine, state: Ledger, now: float, *, is_held: bool) -> Decision:
+    def _conclude(
+        self, machine: Machine, state: WorkflowState, now: float, *, is_held: bool
+    ) -> WorkflowDecision:
         # A step that cannot be encoded fails at once, and the program may then begin others.
         while True:
             self._update_steps(machine)
@@ -259,7 +261,7 @@ class Decider:
             delays = _timer_delays(state)
             if started:
                 delays += 1
-        return Decision(
+        return WorkflowDecision(
             at=now,
             taken=list(state.inbox),
             events=[self._decided(event, state) for event in machine.take_events()],
@@ -273,7 +275,7 @@ class Decider:
             unread=[event.number for event in machine.unread()] if has_ended else [],
         )
 
-    def _orders(self, machine: Machine, state: Ledger, now: float) -> list[StepOrder]:
+    def _orders(self, machine: Machine, state: WorkflowState, now: float) -> list[StepOrder]:
         """Choose the steps to start. What exceeds the limit waits for a later decision."""
         running = {
             position: step
@@ -302,8 +304,8 @@ class Decider:
             orders.append(order)
         return orders
 
-    def _order(self, step: Step, state: Ledger) -> StepOrder:
-        operation = self._worker.travel.dumps(step.operation)
+    def _order(self, step: DurableStep, state: WorkflowState) -> StepOrder:
+        operation = self._worker.step_codec.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
         order = StepOrder(step.position, step.key, step.text, operation, step.trace, lack is None)
         news = _news_of_open_step(state, step.position)
@@ -312,7 +314,7 @@ class Decider:
         unstorable_at = news.at if news.fate == "unstorable" else 0.0
         return order._replace(losses=_losses(state, news), unstorable_at=unstorable_at)
 
-    def _decided(self, event: Event, state: Ledger) -> DecidedEvent:
+    def _decided(self, event: JournalEvent, state: WorkflowState) -> DecidedEvent:
         source = self._sources.get(event.number, "")
         if event.number < len(state.journal):
             source = IN_JOURNAL
@@ -325,7 +327,7 @@ class Decider:
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
 
-def _news_of_open_step(state: Ledger, position: str) -> StepNews | None:
+def _news_of_open_step(state: WorkflowState, position: str) -> StepNews | None:
     """After an `Again`, news at this position can be of a cancelled step of the earlier call."""
     news = state.inbox.get(position)
     if isinstance(news, StepNews) and not state.in_flight[position].is_cancelled:
@@ -333,16 +335,16 @@ def _news_of_open_step(state: Ledger, position: str) -> StepNews | None:
     return None
 
 
-def _is_outcome(state: Ledger, news: StepNews) -> bool:
+def _is_outcome(state: WorkflowState, news: StepNews) -> bool:
     return news.fate == "outcome" and _news_of_open_step(state, news.position) is not None
 
 
-def _is_retried(state: Ledger) -> bool:
+def _is_retried(state: WorkflowState) -> bool:
     """Tell whether somebody asks for another attempt, as any signal or the cancellation does."""
     return any(isinstance(news, SignalNews | CancelNews) for news in state.inbox.values())
 
 
-def _losses(state: Ledger, news: StepNews) -> int:
+def _losses(state: WorkflowState, news: StepNews) -> int:
     losses = state.in_flight[news.position].losses
     if news.fate == "lost":
         losses += 1
@@ -351,7 +353,7 @@ def _losses(state: Ledger, news: StepNews) -> int:
     return losses
 
 
-def _timer_delays(state: Ledger) -> int:
+def _timer_delays(state: WorkflowState) -> int:
     return 0 if state.last is None else state.last.timer_delays
 
 

@@ -20,31 +20,31 @@ from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.programs._exits import Died, Interrupted
 from effactor_interpreters.durable.engine import RunSnapshot, RunStatus, StartedRun, not_failed
-from effactor_interpreters.durable.events import Event, to_json
-from effactor_interpreters.durable.machine import DAMAGED
+from effactor_interpreters.durable.events import JournalEvent, to_json
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.state_machine import DAMAGED
+from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
 from effactor_interpreters.durable.temporal.history import WorkflowReader
-from effactor_interpreters.durable.temporal.ledger import (
+from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
+from effactor_interpreters.durable.temporal.worker import TemporalWorker
+from effactor_interpreters.durable.temporal.workflow_state import (
     CancelNews,
     RestartOrder,
     SignalNews,
     StartNews,
 )
-from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
-from effactor_interpreters.durable.temporal.worker import TemporalWorker
-from effactor_interpreters.durable.travel import Travel
 
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
     from temporalio.common import RawValue
 
     from effactor_interpreters.durable.engine import Environment, State
-    from effactor_interpreters.durable.machine import Machine
     from effactor_interpreters.durable.programs import ProgramCall
-    from effactor_interpreters.durable.temporal.ledger import Ledger
+    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
     from effactor_interpreters.storage.store import Store
 
 # Any other status counts as failed.
@@ -86,8 +86,8 @@ class TemporalEngine:
         async with self._connection.client(CONNECT_TIMEOUT) as client:
             request = service.DescribeNamespaceRequest(namespace=self._connection.namespace)
             await client.workflow_service.describe_namespace(request)
-        travel = Travel(self._environment.programs)
-        state = WorkerState(self._environment, self._connection, travel, time.time())
+        step_codec = StepCodec(self._environment.programs)
+        state = WorkerState(self._environment, self._connection, step_codec, time.time())
         worker = TemporalWorker(client, state, self._awaited)
         try:
             await worker.started()
@@ -154,12 +154,12 @@ class TemporalEngine:
         decider = Decider(run, state, is_silent=True)
         try:
             reader = await WorkflowReader.of(self._connection, run)
-            ledger = await _checked_ledger(reader)
-            if ledger.last is None or ledger.inbox:
+            workflow_state = await _checked_state(reader)
+            if workflow_state.last is None or workflow_state.inbox:
                 return  # a decision is on its way
             with suppress(RunStuck):
-                machine = await decider.feed(ledger, time.time())
-                if machine.timers.next_due() == ledger.last.alarm:
+                machine = await decider.feed(workflow_state, time.time())
+                if machine.timers.next_due() == workflow_state.last.alarm:
                     return
             async with self._connection.workflow(run) as handle:
                 await handle.signal("effactor: new code", payload_of("null", only_wakes=True))
@@ -374,8 +374,8 @@ class TemporalEngine:
         reader = await WorkflowReader.of(self._connection, run)
         if _state_of(reader.description) != "running":
             return None
-        ledger = await _checked_ledger(reader)
-        return RunSnapshot(_journal_with_news(ledger, time.time()))
+        workflow_state = await _checked_state(reader)
+        return RunSnapshot(_journal_with_news(workflow_state, time.time()))
 
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Have old ended runs deleted, and delete old replies; return the number of runs."""
@@ -415,12 +415,12 @@ def _closed_at(workflow: WorkflowExecution) -> float:
     return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
 
 
-async def _checked_ledger(reader: WorkflowReader) -> Ledger:
+async def _checked_state(reader: WorkflowReader) -> WorkflowState:
     """Read the state with its whole journal; raise `RunStuck` for a history that is not ours."""
     try:
-        ledger = await reader.ledger()
-        if ledger.restart is not None:
-            ledger.journal = await reader.restarted_journal(ledger.restart)
+        workflow_state = await reader.workflow_state()
+        if workflow_state.restart is not None:
+            workflow_state.journal = await reader.restarted_journal(workflow_state.restart)
     except StoreFailed:
         raise
     except Exception as error:  # a codec may raise anything
@@ -428,21 +428,21 @@ async def _checked_ledger(reader: WorkflowReader) -> Ledger:
             raise
         reason = f"it causes {error_text(error)}; {DAMAGED}"
         raise RunStuck(reader.description.id, reason) from None
-    return ledger
+    return workflow_state
 
 
-def _journal_with_news(ledger: Ledger, now: float) -> list[Event]:
+def _journal_with_news(workflow_state: WorkflowState, now: float) -> list[JournalEvent]:
     """Add the news as events that are not settled. A foreign signal can make no run stuck."""
-    journal = list(ledger.journal)
-    for news in ledger.inbox.values():
+    journal = list(workflow_state.journal)
+    for news in workflow_state.inbox.values():
         number = len(journal)
         if isinstance(news, StartNews):
-            journal.append(Event(number, now, "start", news.name, body=news.body))
+            journal.append(JournalEvent(number, now, "start", news.name, body=news.body))
         elif isinstance(news, CancelNews):
-            journal.append(Event(number, now, "cancel"))
+            journal.append(JournalEvent(number, now, "cancel"))
         elif isinstance(news, SignalNews):
             if not news.is_foreign:
-                journal.append(Event(number, now, "signal", news.name, body=news.body))
-        elif news.fate == "outcome" and not ledger.in_flight[news.position].is_cancelled:
-            journal.append(Event(number, now, "step", news.position, body=news.body))
+                journal.append(JournalEvent(number, now, "signal", news.name, body=news.body))
+        elif news.fate == "outcome" and not workflow_state.in_flight[news.position].is_cancelled:
+            journal.append(JournalEvent(number, now, "step", news.position, body=news.body))
     return journal

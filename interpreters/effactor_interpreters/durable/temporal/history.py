@@ -16,16 +16,16 @@ from temporalio.converter import (
 )
 
 from effactor._quoting import quoted
-from effactor_interpreters.durable.events import Event
+from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.restarts import plan_restart
-from effactor_interpreters.durable.temporal.ledger import (
+from effactor_interpreters.durable.temporal.workflow_state import (
     COPY_JOURNAL,
     DECIDE,
     STEP,
-    Decision,
-    Ledger,
     SignalNews,
     StepNews,
+    WorkflowDecision,
+    WorkflowState,
 )
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from temporalio.converter import DataConverter
 
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.ledger import RestartOrder
+    from effactor_interpreters.durable.temporal.workflow_state import RestartOrder
 
 STUCK: Final = "RunStuck"  # the type of the failure of a worker whose code does not fit
 _LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
@@ -113,37 +113,37 @@ class WorkflowReader:
 
     # ------------------------------------------------------------ the history
 
-    async def ledger(self) -> Ledger:
+    async def workflow_state(self) -> WorkflowState:
         """Add up the history, with the news that no worker has seen yet."""
-        ledger = Ledger()
+        state = WorkflowState()
         scheduled: dict[int, _ScheduledActivity] = {}  # by the id of the event
         description = self.description
         async with self._connection.workflow(description.id, description.run_id, None) as handle:
             async for event in handle.fetch_history_events():
                 if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
                     inputs = event.workflow_execution_started_event_attributes.input.payloads
-                    ledger = Ledger.of_inputs(
+                    state = WorkflowState.of_inputs(
                         description.workflow_type, await self._decoded(inputs)
                     )
                 else:
-                    await self._add(event, ledger, scheduled)
+                    await self._add(event, state, scheduled)
                 if event.event_id % _EVENTS_AT_ONCE == 0:
                     await asyncio.sleep(0)
-        return ledger
+        return state
 
     async def _add(
-        self, event: HistoryEvent, ledger: Ledger, scheduled: dict[int, _ScheduledActivity]
+        self, event: HistoryEvent, state: WorkflowState, scheduled: dict[int, _ScheduledActivity]
     ) -> None:
         match event.event_type:
             case EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
                 signal = event.workflow_execution_signaled_event_attributes
                 values = await self._decoded(signal.input.payloads)
-                ledger.receive_signal(signal.signal_name, values)
+                state.receive_signal(signal.signal_name, values)
             case EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED:
-                ledger.receive_cancellation()
+                state.receive_cancellation()
             case EventType.EVENT_TYPE_MARKER_RECORDED:
                 if (decision := await self._decision_in_marker(event)) is not None:
-                    ledger.apply(decision)
+                    state.apply(decision)
             case EventType.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
                 task = event.activity_task_scheduled_event_attributes
                 scheduled[event.event_id] = _ScheduledActivity(
@@ -153,7 +153,7 @@ class WorkflowReader:
                 completed = event.activity_task_completed_event_attributes
                 activity = scheduled.pop(completed.scheduled_event_id)
                 [result] = await self._decoded(completed.result.payloads, activity)
-                _add_result(ledger, activity, result)
+                _add_result(state, activity, result)
             case (
                 EventType.EVENT_TYPE_ACTIVITY_TASK_TIMED_OUT
                 | EventType.EVENT_TYPE_ACTIVITY_TASK_FAILED
@@ -165,17 +165,17 @@ class WorkflowReader:
                     timeout = event.activity_task_timed_out_event_attributes.failure
                     details = timeout.timeout_failure_info.last_heartbeat_details.payloads
                     heartbeat = await self._decoded(details, activity, are_raw=False)
-                    ledger.receive_step(StepNews.of_timeout(activity.id, heartbeat))
+                    state.receive_step(StepNews.of_timeout(activity.id, heartbeat))
             case _:
                 pass
 
-    async def _decision_in_marker(self, event: HistoryEvent) -> Decision | None:
+    async def _decision_in_marker(self, event: HistoryEvent) -> WorkflowDecision | None:
         marker = event.marker_recorded_event_attributes
         if marker.marker_name != _LOCAL_ACTIVITY or "result" not in marker.details:
             return None
         payloads = marker.details["result"].payloads
         [result] = await self._decoded(payloads, _ScheduledActivity(DECIDE, DECIDE), is_local=True)
-        return Decision.of_result(result)
+        return WorkflowDecision.of_result(result)
 
     async def _decoded(
         self,
@@ -204,7 +204,7 @@ class WorkflowReader:
         hints: list[type] | None = [RawValue] * len(payloads) if are_raw else None
         return await self._converter.with_context(context).decode(payloads, hints)
 
-    async def last_decision(self) -> Decision | None:
+    async def last_decision(self) -> WorkflowDecision | None:
         """Return the latest decision. Mostly, only the end of the history is read."""
         remote_results: dict[int, HistoryEvent] = {}  # by the id of the event that scheduled it
         async for event in self._events_backwards():
@@ -219,7 +219,7 @@ class WorkflowReader:
                 if event.activity_task_scheduled_event_attributes.activity_id == DECIDE:
                     activity = _ScheduledActivity(DECIDE, DECIDE)
                     [value] = await self._decoded(result.result.payloads, activity)
-                    decision = Decision.of_result(value)
+                    decision = WorkflowDecision.of_result(value)
             if decision is not None:
                 return decision
         return None
@@ -242,24 +242,26 @@ class WorkflowReader:
 
     # ------------------------------------------------------------ restarts
 
-    async def failed_journal(self) -> list[Event]:
+    async def failed_journal(self) -> list[JournalEvent]:
         """Return the journal of a failed workflow, with its end."""
-        ledger = await self.ledger()
-        last = ledger.last
+        state = await self.workflow_state()
+        last = state.last
         if last is None or last.ending is None or last.ending.state != "failed":
             raise ValueError(
                 f"restart: the run {quoted(self.description.id)} has not failed in its program, "
                 "but was ended by Temporal; start a run with another id"
             )
-        events = list(ledger.journal)
-        for news in ledger.inbox.values():
+        events = list(state.journal)
+        for news in state.inbox.values():
             # They came while the run waited for its cancelled steps, and a restart delivers them.
             if isinstance(news, SignalNews) and not news.is_foreign:
                 what = f"signal {quoted(news.name)}"
-                events.append(Event(len(events), last.at, "signal", news.name, what, news.body))
+                events.append(
+                    JournalEvent(len(events), last.at, "signal", news.name, what, news.body)
+                )
         return [*events, last.ending.as_event(len(events), last.at)]
 
-    async def restarted_journal(self, order: RestartOrder) -> list[Event]:
+    async def restarted_journal(self, order: RestartOrder) -> list[JournalEvent]:
         """Return the journal with which this workflow continues a failed one."""
         run = self.description.id
         failed = await WorkflowReader.of(self._connection, run, order.execution)
@@ -318,10 +320,10 @@ class WorkflowReader:
         return ""
 
 
-def _add_result(ledger: Ledger, activity: _ScheduledActivity, result: RawValue) -> None:
+def _add_result(state: WorkflowState, activity: _ScheduledActivity, result: RawValue) -> None:
     if activity.name == STEP:
-        ledger.receive_step(StepNews.of_result(activity.id, result))
+        state.receive_step(StepNews.of_result(activity.id, result))
     elif activity.name == COPY_JOURNAL:
-        ledger.receive_page(result)
-    elif (decision := Decision.of_result(result)) is not None:
-        ledger.apply(decision)
+        state.receive_page(result)
+    elif (decision := WorkflowDecision.of_result(result)) is not None:
+        state.apply(decision)

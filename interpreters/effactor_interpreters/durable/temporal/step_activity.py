@@ -28,7 +28,7 @@ from effactor._quoting import quoted
 from effactor.errors import StoreFailed, Undecodable
 from effactor_interpreters.durable.events import to_json
 from effactor_interpreters.durable.performer import LOG, OutcomeUnstorable, StepStuck
-from effactor_interpreters.durable.steps import Step
+from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.system_loop import Handover
 from effactor_interpreters.fibers.fiber import described
@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.temporal.decider import WorkerState
     from effactor_interpreters.durable.temporal.history import StepPhase
-    from effactor_interpreters.durable.temporal.ledger import StepFate
     from effactor_interpreters.durable.temporal.system_loop import SystemLoop
+    from effactor_interpreters.durable.temporal.workflow_state import StepFate
 
 FIRST_HEARTBEAT: Final = 0.1  # seconds; a due timer waits for it
 HEARTBEAT_INTERVAL: Final = 0.5  # seconds; a step learns by its heartbeats that it is cancelled
@@ -171,16 +171,16 @@ class StepActivity:
             self._worker.remember_error(key, outcome.error)
         return _Performed("outcome", outcome.body)
 
-    def _step(self, key: str, operation: RawValue) -> Step:
+    def _step(self, key: str, operation: RawValue) -> DurableStep:
         environment = self._worker.environment
         label = label_of(operation)
-        decoded = self._worker.travel.loads(text_in(operation))
+        decoded = self._worker.step_codec.loads(text_in(operation))
         lack = environment.performer.why_not_performable(decoded)
         if lack is not None and label.get("is_performable"):
             raise StepStuck(lack)
         with environment.programs.values.naming_shared():
             text = described(decoded)
-        return Step(key.rpartition("/")[2], key, decoded, text, label.get("trace", {}))
+        return DurableStep(key.rpartition("/")[2], key, decoded, text, label.get("trace", {}))
 
 
 def _phase_of(handover: Handover[Any]) -> StepPhase:

@@ -31,17 +31,10 @@ from typing_extensions import override
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.engine import report_failure
-from effactor_interpreters.durable.machine import DAMAGED, Machine
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.state_machine import DAMAGED, Machine
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
 from effactor_interpreters.durable.temporal.history import STUCK, WorkflowReader
-from effactor_interpreters.durable.temporal.ledger import (
-    COPY_JOURNAL,
-    DECIDE,
-    STEP,
-    Ledger,
-    RestartOrder,
-)
 from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, unpacked
 from effactor_interpreters.durable.temporal.step_activity import (
     FIRST_HEARTBEAT,
@@ -51,9 +44,16 @@ from effactor_interpreters.durable.temporal.step_activity import (
 )
 from effactor_interpreters.durable.temporal.system_loop import Handover, SystemLoop
 from effactor_interpreters.durable.temporal.workflow import RunWorkflow
+from effactor_interpreters.durable.temporal.workflow_state import (
+    COPY_JOURNAL,
+    DECIDE,
+    STEP,
+    RestartOrder,
+    WorkflowState,
+)
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.events import JournalEvent
 
 A = TypeVar("A")
 
@@ -71,7 +71,7 @@ class _CachedRun:
     """A workflow in the cache of this worker, with what its next decision is about."""
 
     decider: Decider
-    ledger: Ledger | None = None
+    workflow_state: WorkflowState | None = None
 
 
 class _Misfit(NamedTuple):
@@ -243,10 +243,10 @@ class TemporalWorker:
         self._cached[handle] = _CachedRun(Decider(run, self._state))
         return handle
 
-    def offer(self, handle: int, ledger: Ledger) -> None:
+    def offer(self, handle: int, workflow_state: WorkflowState) -> None:
         """Take what the next local decision is about."""
         self._was_busy = True
-        self._cached[handle].ledger = ledger
+        self._cached[handle].workflow_state = workflow_state
 
     def release(self, handle: int) -> None:
         """Forget a workflow."""
@@ -280,9 +280,9 @@ class TemporalWorker:
 
     async def _decide_locally(self, handle: int, now: float) -> RawValue:
         cached = self._cached.get(handle)
-        if cached is not None and cached.ledger is not None:
+        if cached is not None and cached.workflow_state is not None:
             with suppress(Exception):  # it is reported when all workers are asked
-                deciding = partial(self._decide, cached.decider, cached.ledger, now)
+                deciding = partial(self._decide, cached.decider, cached.workflow_state, now)
                 return await self._in_system(deciding)
         return packed(None)
 
@@ -307,8 +307,10 @@ class TemporalWorker:
 
     # ------------------------------------------------------------ on the event loop of the system
 
-    async def _decide(self, decider: Decider, ledger: Ledger, now: float) -> RawValue:
-        decision = packed(await decider.decide(ledger, now))
+    async def _decide(
+        self, decider: Decider, workflow_state: WorkflowState, now: float
+    ) -> RawValue:
+        decision = packed(await decider.decide(workflow_state, now))
         machine = decider.machine
         assert machine is not None
         if decision.payload.ByteSize() > LARGEST_PAYLOAD:
@@ -330,8 +332,8 @@ class TemporalWorker:
         earlier_misfit = self._misfits.get(description.run_id)
         decider = Decider(description.id, self._state)
         try:
-            ledger = await reader.ledger()
-            decision = await self._decide(decider, ledger, info.started_time.timestamp())
+            workflow_state = await reader.workflow_state()
+            decision = await self._decide(decider, workflow_state, info.started_time.timestamp())
         except RunStuck as error:
             if earlier_misfit is None or earlier_misfit.error.reason != error.reason:
                 LOG.error("%s", error)
@@ -352,7 +354,7 @@ class TemporalWorker:
         except LookupError:
             reason = f"the failed run {quoted(info.workflow_id)} was deleted; cancel it by force"
             raise RunStuck(reader.description.id, reason) from None
-        page: list[Event] = []
+        page: list[JournalEvent] = []
         size = 0
         for event in journal[int(first) :]:
             page.append(event)

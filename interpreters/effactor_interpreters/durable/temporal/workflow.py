@@ -19,22 +19,22 @@ from temporalio.common import RawValue, RetryPolicy
 
 from effactor._quoting import quoted
 from effactor_interpreters.durable.engine import report_unread
-from effactor_interpreters.durable.machine import Ending
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.temporal.ledger import (
+from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, payload_of
+from effactor_interpreters.durable.temporal.workflow_state import (
     COPY_JOURNAL,
     DECIDE,
     START,
     STEP,
     CancelNews,
-    Decision,
-    Ledger,
     SignalNews,
     StartNews,
     StepNews,
     StepOrder,
+    WorkflowDecision,
+    WorkflowState,
 )
-from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, payload_of
 
 HEARTBEAT_TIMEOUT: Final = timedelta(seconds=10)  # after which a worker counts as lost
 _MOMENT: Final = 0.001  # seconds of the shortest timer
@@ -65,7 +65,7 @@ class WorkflowHost(Protocol):
         """Return the handle of a workflow that has come into this worker's cache."""
         ...
 
-    def offer(self, handle: int, ledger: Ledger) -> None:
+    def offer(self, handle: int, state: WorkflowState) -> None:
         """Take what the next local decision is about. It may be too large for a payload."""
 
     def release(self, handle: int) -> None:
@@ -81,7 +81,7 @@ class RunWorkflow:
     def __init__(self, inputs: Sequence[RawValue]) -> None:
         info = workflow.info()
         self._run = info.workflow_id
-        self._ledger = Ledger.of_inputs(info.workflow_type, inputs)
+        self._state = WorkflowState.of_inputs(info.workflow_type, inputs)
         self._activities: dict[str, asyncio.Task[RawValue]] = {}  # of steps, by position
         self._alarm: asyncio.Task[None] | None = None
         self._alarm_due: float | None = None
@@ -92,7 +92,7 @@ class RunWorkflow:
     @workflow.signal(dynamic=True)
     def signal(self, name: str, values: Sequence[RawValue]) -> None:
         """Receive a signal."""
-        self._ledger.receive_signal(name, values)
+        self._state.receive_signal(name, values)
         self._is_woken = True
 
     @workflow.run
@@ -119,7 +119,7 @@ class RunWorkflow:
             self.host.release(handle)
 
     def _has_news(self) -> bool:
-        return self._is_woken or bool(self._ledger.inbox)
+        return self._is_woken or bool(self._state.inbox)
 
     async def _wait(self, is_ready: Callable[[], bool]) -> None:
         """Wait for a condition. The cancellation of the workflow is only news."""
@@ -130,7 +130,7 @@ class RunWorkflow:
                 if self._is_cancelled or workflow.cancellation_reason() is None:
                     raise  # the worker forgets the run
                 self._is_cancelled = True
-                self._ledger.receive_cancellation()
+                self._state.receive_cancellation()
 
     async def _finished(self, task: asyncio.Task[RawValue] | asyncio.Task[None]) -> None:
         await self._wait(task.done)
@@ -138,14 +138,14 @@ class RunWorkflow:
     # ------------------------------------------------------------ decisions
 
     async def _copy_journal(self) -> None:
-        while (order := self._ledger.restart) is not None:
-            request = packed([order, len(self._ledger.journal)])
-            self._ledger.receive_page(await self._from_any_worker(COPY_JOURNAL, request))
+        while (order := self._state.restart) is not None:
+            request = packed([order, len(self._state.journal)])
+            self._state.receive_page(await self._from_any_worker(COPY_JOURNAL, request))
 
-    async def _decision(self, handle: int) -> Decision:
+    async def _decision(self, handle: int) -> WorkflowDecision:
         self._warn_if_long()
         self._is_woken = False
-        self.host.offer(handle, self._ledger.snapshot())
+        self.host.offer(handle, self._state.snapshot())
         local = workflow.start_local_activity(
             DECIDE,
             packed([handle, workflow.time()]),
@@ -157,12 +157,12 @@ class RunWorkflow:
         await self._finished(local)
         decision = None
         if not local.cancelled() and local.exception() is None:
-            decision = Decision.of_result(local.result())
+            decision = WorkflowDecision.of_result(local.result())
         while decision is None:
-            decision = Decision.of_result(await self._from_any_worker(DECIDE, packed(None)))
+            decision = WorkflowDecision.of_result(await self._from_any_worker(DECIDE, packed(None)))
         # Another worker has read the history, and this task may not have handed over all of it yet.
         taken = set(decision.taken)
-        await self._wait(lambda: taken <= self._ledger.inbox.keys())
+        await self._wait(lambda: taken <= self._state.inbox.keys())
         return decision
 
     async def _from_any_worker(self, name: str, request: RawValue) -> RawValue:
@@ -181,8 +181,8 @@ class RunWorkflow:
                 result: RawValue = remote.result()
                 return result
 
-    def _obey(self, decision: Decision) -> None:
-        self._ledger.apply(decision)
+    def _obey(self, decision: WorkflowDecision) -> None:
+        self._state.apply(decision)
         for position in decision.cancelled:
             if position in self._activities:
                 self._activities[position].cancel()
@@ -235,7 +235,7 @@ class RunWorkflow:
             news = StepNews.of_timeout(position, error.__cause__.last_heartbeat_details)
         else:
             news = StepNews(position, "lost")
-        self._ledger.receive_step(news)
+        self._state.receive_step(news)
 
     def _set_alarm(self, due: float | None) -> None:
         if due == self._alarm_due:
@@ -254,7 +254,7 @@ class RunWorkflow:
 
     def _continue_as_new_if_possible(self) -> None:
         """A cancellation, or many signals, cannot be carried over. The run then stays here."""
-        inbox = self._ledger.inbox
+        inbox = self._state.inbox
         start = inbox[START]
         assert isinstance(start, StartNews)
         inputs = [payload_of(start.body)]
@@ -266,10 +266,10 @@ class RunWorkflow:
 
     def _end(self, ending: Ending, unread: list[int]) -> RawValue:
         if not workflow.unsafe.is_replaying():
-            events = [self._ledger.journal[number] for number in unread]
+            events = [self._state.journal[number] for number in unread]
             names = [event.key for event in events if event.kind == "signal"]
             names += [
-                news.name for news in self._ledger.inbox.values() if isinstance(news, SignalNews)
+                news.name for news in self._state.inbox.values() if isinstance(news, SignalNews)
             ]
             report_unread(self._run, names)
         if ending.state == "succeeded":

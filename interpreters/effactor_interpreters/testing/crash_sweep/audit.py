@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 import effactor_interpreters
 from effactor.errors import RunStuck
 from effactor.programs._structure import is_program
-from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.signals import is_users, line_of
 from effactor_interpreters.simulation import sandbox
 from effactor_interpreters.simulation.sandbox.patches import Patches
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.testing.crash_sweep.history import RunHistory
 
 _HASH: Final = hash
@@ -100,7 +100,7 @@ class Audit:
                     return impurity
         return None
 
-    def _inspect(self, journal: list[Event], environment: Environment) -> Impurity | None:
+    def _inspect(self, journal: list[JournalEvent], environment: Environment) -> Impurity | None:
         self._forbidden_call = ""
         self._set_sites.clear()
         modules = environment.programs.modules().values()
@@ -210,7 +210,7 @@ def _site_of(innermost: FrameType | None) -> str:
     return ""
 
 
-def _replay(journal: list[Event], environment: Environment) -> RunStuck | None:
+def _replay(journal: list[JournalEvent], environment: Environment) -> RunStuck | None:
     machine = Machine(RUN, environment, journal, is_silent=True)
     try:
         for _ in machine.replay():

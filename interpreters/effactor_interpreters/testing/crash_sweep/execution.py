@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor_interpreters.durable.engine import Engine
     from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.machine import Machine
+    from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.testing.crash_sweep.processes import Change, Transaction
     from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Release, Subject

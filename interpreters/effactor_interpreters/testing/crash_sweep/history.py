@@ -8,9 +8,9 @@ from effactor_interpreters.durable.events import Reaction
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import Event
-    from effactor_interpreters.durable.machine import Machine
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.simulation.world.world import SimulatedWorld
     from effactor_interpreters.testing.crash_sweep.processes import Change
 
@@ -45,7 +45,7 @@ class Generation(NamedTuple):
         environment: The code that has reacted to its last event.
     """
 
-    journal: list[Event]
+    journal: list[JournalEvent]
     timeouts: dict[str, BegunTimeout]
     environment: Environment
 
@@ -63,11 +63,11 @@ class RunHistory:
 
     def __init__(self) -> None:
         self.generations: list[Generation] = []
-        self.steps: list[Step] = []
+        self.steps: list[DurableStep] = []
         self.repeated: list[RepeatedStep] = []
         self.fired_timers: int = 0
         self._earlier_steps = 0  # how many belong to earlier generations
-        self._unanswered: list[Step] = []  # at the crash
+        self._unanswered: list[DurableStep] = []  # at the crash
         self._world: SimulatedWorld | None = None
         self._environment: Environment | None = None
 
@@ -81,7 +81,7 @@ class RunHistory:
         latest = self.steps[self._earlier_steps :]
         self._unanswered = [step for step in latest if step.position not in answered]
 
-    def reacted(self, machine: Machine, event: Event) -> None:
+    def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Keep an event. It replaces those that a crash has lost."""
         assert self._environment is not None
         is_known = self.generations and self.generations[-1].journal[0].body == event.body
@@ -97,7 +97,7 @@ class RunHistory:
                 rank = machine.timers.rank_of(timer).rank
                 generation.timeouts[timer.key] = BegunTimeout(timer.position, rank, timer.seconds)
 
-    def performs(self, step: Step) -> None:
+    def performs(self, step: DurableStep) -> None:
         """Keep a step, and put it into the trace."""
         assert self._world is not None
         self._world.note("io", "/run", "/run", step.text)

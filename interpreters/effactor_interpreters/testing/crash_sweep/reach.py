@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType, FrameType
 
-    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.testing.crash_sweep.history import BegunTimeout
     from effactor_interpreters.testing.crash_sweep.hooks import Hook
 
@@ -79,7 +79,7 @@ class Reach:
 
             object.__setattr__(node, "function", noting)  # the node belongs to this replay
 
-    def add_timeouts(self, journal: list[Event], begun: list[BegunTimeout]) -> None:
+    def add_timeouts(self, journal: list[JournalEvent], begun: list[BegunTimeout]) -> None:
         """Learn of the timeouts that a run has begun, and of those that have fired."""
         if not begun:
             return

@@ -23,7 +23,7 @@ from effactor.programs._exits import Interrupted
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -312,11 +312,11 @@ class _Sweep:
         steps = [step for step in execution.history.steps if step.text not in self._travelled]
         if not steps:
             return
-        travel = Travel(execution.history.generations[-1].environment.programs)
+        step_codec = StepCodec(execution.history.generations[-1].environment.programs)
         for step in steps:
             self._travelled.add(step.text)
             try:
-                travel.dumps(step.operation)
+                step_codec.dumps(step.operation)
             except Unencodable as error:
                 self._travel_errors.setdefault(error.reason, Unencodable(step.text, error.reason))
 

@@ -37,19 +37,19 @@ from effactor.programs._exits import Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._structure import is_program, on_build
-from effactor_interpreters.durable.discards import DiscardWatcher
+from effactor_interpreters.durable.discarded_programs import DiscardWatcher
 from effactor_interpreters.durable.events import (
     FAILED,
     SUCCEEDED,
     UNANSWERED,
-    Event,
+    JournalEvent,
+    RunWait,
     TimeoutRank,
-    Wait,
     to_json,
 )
 from effactor_interpreters.durable.performer import LOG, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.recorder import Recorder
+from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
 from effactor_interpreters.durable.requests import Requests, derived
 from effactor_interpreters.durable.restarts import FailureOrigins
 from effactor_interpreters.fibers.coordination import Contents
@@ -68,7 +68,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import EventKind
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import ProgramCall, Programs
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
     from effactor_interpreters.fibers.stepping import Request
 
@@ -94,9 +94,9 @@ class Ending(NamedTuple):
     body: str
     failure_point: str = ""
 
-    def as_event(self, number: int, at: float) -> Event:
+    def as_event(self, number: int, at: float) -> JournalEvent:
         """Make the last event of the journal."""
-        return Event(
+        return JournalEvent(
             number,
             at,
             "end",
@@ -148,7 +148,7 @@ class Machine:
         self,
         run: str,
         environment: Environment,
-        journal: Sequence[Event],
+        journal: Sequence[JournalEvent],
         *,
         is_silent: bool = False,
     ) -> None:
@@ -169,7 +169,7 @@ class Machine:
         self._is_silent = is_silent
         self._observers = () if is_silent else environment.observers
         self._journal = journal
-        self._recorder = Recorder(journal)
+        self._recorder = ReactionRecorder(journal)
         self._origins = FailureOrigins()
         self._discards = DiscardWatcher()
         self._stepping: Stepping[Any, Any] | None = None
@@ -177,14 +177,14 @@ class Machine:
         self._requests = Requests(self, self._recorder, self.values, self._carrier)
         self.timers: Final = self._requests.timers
 
-        self.event: Event = journal[0]
-        self._cancellation: Event | None = None
+        self.event: JournalEvent = journal[0]
+        self._cancellation: JournalEvent | None = None
         self._problem: RunStuck | None = None
         self._last_raised: BaseException | None = None  # in this reaction
         self._outer_error: BaseException | None = None  # that the caller is handling
         self._live_error: BaseException | None = None  # of the step whose outcome is being fed
 
-        self._unstored: list[Event] = []
+        self._unstored: list[JournalEvent] = []
 
     # ------------------------------------------------------------ what an engine feeds
 
@@ -245,13 +245,13 @@ class Machine:
 
     # ------------------------------------------------------------ what an engine takes and asks
 
-    def take_events(self) -> list[Event]:
+    def take_events(self) -> list[JournalEvent]:
         """Return the events that are new, or newly settled. Store them before any new step."""
         events = self._unstored
         self._unstored = []
         return events
 
-    def take_steps(self) -> list[Step]:
+    def take_steps(self) -> list[DurableStep]:
         """Return the open steps that were not taken before."""
         return self._requests.take_steps()
 
@@ -267,14 +267,14 @@ class Machine:
         """List the operations of the open steps and waits."""
         return self._requests.operations()
 
-    def unread(self) -> list[Event]:
+    def unread(self) -> list[JournalEvent]:
         """Return the signals that the program has not received, and then its cancellation."""
         signals = self._requests.unread_signals()
         if self._cancellation is None:
             return signals
         return [*signals, self._cancellation]
 
-    def waits(self) -> list[Wait]:
+    def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
         return self._requests.waits()
 
@@ -316,14 +316,14 @@ class Machine:
     ) -> None:
         if self._problem is not None:
             raise self._problem
-        event = Event(self.next_number, at, kind, key, what, body, detail)
+        event = JournalEvent(self.next_number, at, kind, key, what, body, detail)
         try:
             self._feed(event)
         except RunStuck:
             self._unstored.append(self.event)
             raise
 
-    def _feed(self, event: Event) -> None:
+    def _feed(self, event: JournalEvent) -> None:
         self.event = event
         self.context.run(self._react)
         if self._problem is not None:
@@ -411,7 +411,7 @@ class Machine:
             point = self._origins.point_of(failure, self.event.number)
             self.ending = Ending("failed", error_text(failure), body, to_json(point))
 
-    def _take(self, event: Event) -> None:
+    def _take(self, event: JournalEvent) -> None:
         match event.kind:
             case "start":
                 self._start(event)
@@ -436,7 +436,7 @@ class Machine:
             case _:
                 self.refuse(DAMAGED)
 
-    def _start(self, event: Event) -> None:
+    def _start(self, event: JournalEvent) -> None:
         try:
             start = self._programs.decode(event.key, event.body)
         except ValueError as error:
@@ -452,7 +452,7 @@ class Machine:
         branch = NumberedBranch(self._requests)
         self._stepping = Stepping(start.program, self._admit, contents, new_fiber, branch)
 
-    def _take_outcome(self, event: Event) -> None:
+    def _take_outcome(self, event: JournalEvent) -> None:
         live_error = self._live_error
         self._live_error = None
         if not self.is_open(event.key):
@@ -520,7 +520,7 @@ class Machine:
             self.raised(handled)
 
 
-def _is_well_formed(event: Event) -> bool:
+def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
     return type(event.at) is float and type(event.body) is str and type(event.reaction) is str
 

@@ -1,4 +1,4 @@
-"""`Catalog`: the functions, classes, topics and methods that a step on Temporal may name.
+"""`StepCatalog`: the functions, classes, topics and methods that a step on Temporal may name.
 
 Whoever can write to the namespace can make a worker call all that is listed. So the list is made
 once, at the start, and has only what the programs can put into a step:
@@ -66,7 +66,7 @@ class _Mention(NamedTuple):
 
 
 @final
-class Catalog:
+class StepCatalog:
     """Names what steps may use, and finds it again."""
 
     def __init__(

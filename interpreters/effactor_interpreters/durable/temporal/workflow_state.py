@@ -1,4 +1,4 @@
-"""`Ledger`: the news and the decisions of one workflow, which add up to its journal.
+"""`WorkflowState`: the news and the decisions of one workflow, which add up to its journal.
 
 It knows no program. The workflow keeps one, and `history` makes an equal one from outside.
 
@@ -15,9 +15,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
 
-from effactor_interpreters.durable.events import Event
-from effactor_interpreters.durable.machine import Ending
+from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ class DecidedEvent(NamedTuple):
     """
 
     source: str
-    event: Event
+    event: JournalEvent
 
 
 class StepOrder(NamedTuple):
@@ -117,7 +117,7 @@ class StepOrder(NamedTuple):
         position: Where it has begun. It is also the id of the activity.
         key: Its idempotency key.
         text: For readers.
-        operation: As `Travel` writes it.
+        operation: As `StepCodec` writes it.
         trace: The headers of its trace.
         is_performable: Whether the deciding worker has its actor or handler. A worker without them
             then refuses it, and does not make that its defect.
@@ -140,7 +140,7 @@ class StepOrder(NamedTuple):
         return len(self.operation.encode()) + 1_800
 
 
-class Decision(NamedTuple):
+class WorkflowDecision(NamedTuple):
     """What a run does about its news.
 
     Attributes:
@@ -170,14 +170,14 @@ class Decision(NamedTuple):
     unread: list[int]
 
     @classmethod
-    def of_result(cls, result: RawValue) -> Decision | None:
+    def of_result(cls, result: RawValue) -> WorkflowDecision | None:
         """Read the result of the activity `DECIDE`; None if its worker has made no decision."""
         fields = unpacked(result)
         if fields is None:
             return None
-        plain = Decision(*fields)
+        plain = WorkflowDecision(*fields)
         return plain._replace(
-            events=[DecidedEvent(source, Event(*event)) for source, event in plain.events],
+            events=[DecidedEvent(source, JournalEvent(*event)) for source, event in plain.events],
             started=[StepOrder(*order) for order in plain.started],
             ending=None if plain.ending is None else Ending(*plain.ending),
             again=None if plain.again is None else ProgramCall(*plain.again),
@@ -200,7 +200,7 @@ class RestartOrder(NamedTuple):
     now: float
 
 
-class InFlight(NamedTuple):
+class StepInFlight(NamedTuple):
     """A step that has an activity, until a decision has taken the news of its end."""
 
     started_at: float
@@ -211,7 +211,7 @@ class InFlight(NamedTuple):
 
 @final
 @dataclass(slots=True)
-class Ledger:
+class WorkflowState:
     """The state of one workflow.
 
     Attributes:
@@ -225,11 +225,11 @@ class Ledger:
     """
 
     restart: RestartOrder | None = None
-    journal: list[Event] = field(default_factory=list[Event])
+    journal: list[JournalEvent] = field(default_factory=list[JournalEvent])
     inbox: dict[str, News] = field(default_factory=dict[str, News])
-    in_flight: dict[str, InFlight] = field(default_factory=dict[str, InFlight])
+    in_flight: dict[str, StepInFlight] = field(default_factory=dict[str, StepInFlight])
     decisions: int = 0
-    last: Decision | None = None
+    last: WorkflowDecision | None = None
     signals: int = 0
 
     @classmethod
@@ -238,12 +238,12 @@ class Ledger:
         if inputs and "is_restart" in label_of(inputs[0]):
             return cls(RestartOrder(*unpacked(inputs[0])))
         body = text_in(inputs[0]) if inputs else "null"
-        ledger = cls(inbox={START: StartNews(name, body)})
+        state = cls(inbox={START: StartNews(name, body)})
         for carried in inputs[1:]:
-            ledger.receive_signal(str(label_of(carried).get("signal")), [carried])
-        return ledger
+            state.receive_signal(str(label_of(carried).get("signal")), [carried])
+        return state
 
-    def snapshot(self) -> Ledger:
+    def snapshot(self) -> WorkflowState:
         """Make a copy for another thread, which later news does not change."""
         return replace(self, inbox=dict(self.inbox))
 
@@ -268,11 +268,11 @@ class Ledger:
     def receive_page(self, result: RawValue) -> None:
         """Add a result of the activity `COPY_JOURNAL`."""
         events, is_last = unpacked(result)
-        self.journal += [Event(*event) for event in events]
+        self.journal += [JournalEvent(*event) for event in events]
         if is_last:
             self.restart = None
 
-    def apply(self, decision: Decision) -> None:
+    def apply(self, decision: WorkflowDecision) -> None:
         """Add a decision. After an `Again`, the inbox has the call and what is carried over."""
         for source, event in decision.events:
             if source == IN_JOURNAL:
@@ -287,7 +287,7 @@ class Ledger:
         for position in decision.cancelled:
             self.in_flight[position] = self.in_flight[position]._replace(is_cancelled=True)
         for order in decision.started:
-            self.in_flight[order.position] = InFlight(decision.at, order.size, order.losses)
+            self.in_flight[order.position] = StepInFlight(decision.at, order.size, order.losses)
         self.decisions += 1
         self.last = decision._replace(taken=[], events=[], started=[])
         if decision.again is not None:

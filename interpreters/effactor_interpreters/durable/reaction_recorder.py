@@ -1,4 +1,4 @@
-"""`Recorder`: writes down the reaction to each event, and compares it with the stored one.
+"""`ReactionRecorder`: writes down the reaction to each event, and compares it with the stored one.
 
 The rule: **at each event, a replay must begin exactly what the journal has begun, each thing at its
 position. It must cancel the same things, give each signal to the same wait, and must not end.**
@@ -19,7 +19,7 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.durable.events import Entry, Event, Reaction
+from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction
 from effactor_interpreters.storage.values import is_same_digest
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class _BranchStart(NamedTuple):
 
 
 @final
-class Recorder:
+class ReactionRecorder:
     """Follows one run from event to event.
 
     Attributes:
@@ -60,15 +60,15 @@ class Recorder:
         found: What the program has done since that event.
     """
 
-    def __init__(self, journal: Sequence[Event]) -> None:
+    def __init__(self, journal: Sequence[JournalEvent]) -> None:
         self._journal = journal
         self._event = journal[0]
-        self._swapped: Entry | None = None
+        self._swapped: JournalEntry | None = None
         self._patches: dict[str, bool] = {}
         self.stored: Reaction = Reaction()
         self.found: Reaction = Reaction()
 
-    def start(self, event: Event) -> None:
+    def start(self, event: JournalEvent) -> None:
         """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
         self._event = event
         self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
@@ -85,7 +85,9 @@ class Recorder:
 
     # ------------------------------------------------------------ what the program does
 
-    def begin(self, entry: Entry, described: Callable[[Entry], Entry] | None = None) -> Entry:
+    def begin(
+        self, entry: JournalEntry, described: Callable[[JournalEntry], JournalEntry] | None = None
+    ) -> JournalEntry:
         """Note that something begins; return the stored entry if it is the same thing.
 
         Args:
@@ -201,7 +203,7 @@ class Recorder:
         return _NOTHING
 
 
-def _changed(stored: Entry, found: Entry) -> Difference:
+def _changed(stored: JournalEntry, found: JournalEntry) -> Difference:
     if stored.text != found.text:
         return Difference(stored.position, f"`{stored.text}`", f"begins `{found.text}`")
     if stored.name != found.name:
@@ -210,10 +212,10 @@ def _changed(stored: Entry, found: Entry) -> Difference:
     return Difference(stored.position, f"`{stored.text}`", "begins it with other arguments")
 
 
-def _is_same(stored: Entry, found: Entry) -> bool:
+def _is_same(stored: JournalEntry, found: JournalEntry) -> bool:
     has_same_name = stored.name == found.name and stored.kind == found.kind
     return has_same_name and is_same_digest(stored.digest, found.digest)
 
 
-def _start_of(entry: Entry) -> _BranchStart:
+def _start_of(entry: JournalEntry) -> _BranchStart:
     return _BranchStart(entry.name, entry.digest, entry.branch)

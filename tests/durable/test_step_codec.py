@@ -22,7 +22,7 @@ from effactor.errors import Undecodable, Unencodable
 from effactor.programs import Effect, Program, free_join, free_lookup, free_stop, perform
 from effactor.topics import free_publish, topic
 from effactor_interpreters.durable.programs import Programs
-from effactor_interpreters.durable.travel import Travel
+from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.storage.values import Values
 
 HERE = __name__
@@ -141,25 +141,25 @@ def shop(transfer: Any) -> Do[None]:
         yield from step
 
 
-def new_travel() -> Travel:
+def new_codec() -> StepCodec:
     values = Values(shared={"gateway": GATEWAY, "wire": TRIPWIRE})
-    return Travel(Programs("Durable", [shop], values))
+    return StepCodec(Programs("Durable", [shop], values))
 
 
-TRAVEL = new_travel()
+CODEC = new_codec()
 STEPS = steps(Transfer(5))
 
 
 @pytest.mark.parametrize("name", STEPS)
 def test_what_a_program_uses_reaches_another_worker(name: str) -> None:
-    assert new_travel().loads(TRAVEL.dumps(STEPS[name])) == STEPS[name]
+    assert new_codec().loads(CODEC.dumps(STEPS[name])) == STEPS[name]
 
 
-def test_a_partial_travels_as_its_parts() -> None:
-    back = TRAVEL.loads(TRAVEL.dumps(free_call(partial(charge, 1, by=GATEWAY.pay)))).function
-    assert back.func is charge
-    assert back.args == (1,)
-    assert back.keywords == {"by": GATEWAY.pay}
+def test_a_partial_is_encoded_as_its_parts() -> None:
+    restored = CODEC.loads(CODEC.dumps(free_call(partial(charge, 1, by=GATEWAY.pay)))).function
+    assert restored.func is charge
+    assert restored.args == (1,)
+    assert restored.keywords == {"by": GATEWAY.pay}
 
 
 @pytest.mark.parametrize(
@@ -169,7 +169,7 @@ def test_a_partial_travels_as_its_parts() -> None:
 )
 def test_what_is_not_listed_is_refused_with_the_way_out(function: Callable[[], None]) -> None:
     with pytest.raises(Unencodable, match=r"at the top of a module of the programs.*in shared="):
-        TRAVEL.dumps(free_call(function))
+        CODEC.dumps(free_call(function))
 
 
 def named(name: str) -> object:
@@ -214,18 +214,18 @@ FORGED: dict[str, object] = {
 
 
 def test_the_forgeries_differ_from_genuine_steps_only_as_they_say() -> None:
-    assert TRAVEL.loads(json.dumps(call(CHARGE))) == free_call(charge)
-    assert TRAVEL.loads(json.dumps(tell())) == free_tell(REF, 1)
+    assert CODEC.loads(json.dumps(call(CHARGE))) == free_call(charge)
+    assert CODEC.loads(json.dumps(tell())) == free_tell(REF, 1)
 
 
 @pytest.mark.parametrize("name", FORGED)
 def test_a_forged_step_is_undecodable(name: str) -> None:
     with pytest.raises(Undecodable):
-        TRAVEL.loads(json.dumps(FORGED[name]))
+        CODEC.loads(json.dumps(FORGED[name]))
 
 
 FORGERIES = forgeries(
-    [TRAVEL.dumps(step) for step in (*STEPS.values(), free_call(partial(charge, 1)))],
+    [CODEC.dumps(step) for step in (*STEPS.values(), free_call(partial(charge, 1)))],
     parts=[WIRE, *map(named, NOT_LISTED), *NOT_LISTED],
     keys=["$shared", "$extension", "$set", ".__call__", ".step", "function"],
 )
@@ -236,8 +236,11 @@ FORGERIES = forgeries(
 def test_no_forgery_touches_a_shared_object_or_names_another_function(text: str) -> None:
     touched.clear()
     with suppress(Undecodable):
-        function: Any = getattr(TRAVEL.loads(text), "function", None)
+        function: Any = getattr(CODEC.loads(text), "function", None)
         while class_of(function) is partial:
             function = function.func
-        assert all(function is not each for each in (getoutput, check_call, subprocess.run, unused))
+        assert all(
+            function is not forbidden
+            for forbidden in (getoutput, check_call, subprocess.run, unused)
+        )
     assert touched == []

@@ -1,4 +1,4 @@
-"""`Driver`: one run on SQL. It feeds the machine, stores its events, and then performs its steps.
+"""`SqlDriver`: one run on SQL. It feeds the machine, stores its events, then performs its steps.
 
 Invariants:
 
@@ -30,17 +30,17 @@ from effactor_interpreters.durable.engine import (
     report_unread,
     take_turns,
 )
-from effactor_interpreters.durable.journal import LostRun, Progress
-from effactor_interpreters.durable.machine import Machine
+from effactor_interpreters.durable.journal import LostRun, RunProgress
 from effactor_interpreters.durable.performer import LOG, StepStuck
+from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import Event
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.journal import Journal
-    from effactor_interpreters.durable.steps import Step
+    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
 
 A = TypeVar("A")
@@ -68,7 +68,7 @@ class ResumeLimits(NamedTuple):
 
 
 @final
-class Driver:
+class SqlDriver:
     """One run in this process.
 
     Attributes:
@@ -146,7 +146,7 @@ class Driver:
             if not waiter.done():
                 waiter.set_exception(error)
 
-    async def start(self, start: Event) -> str:
+    async def start(self, start: JournalEvent) -> str:
         """Drive a run that was just created; return its encoded exit."""
         return await self._drive([start], is_resumed=False)
 
@@ -171,7 +171,7 @@ class Driver:
 
     # ------------------------------------------------------------ from the start to the end
 
-    async def _drive(self, events: list[Event], *, is_resumed: bool) -> str:
+    async def _drive(self, events: list[JournalEvent], *, is_resumed: bool) -> str:
         try:
             while True:
                 machine = await self._replayed(events, is_resumed=is_resumed)
@@ -192,7 +192,7 @@ class Driver:
             await self._mark_stuck(error, is_suspect=False)
             raise
 
-    async def _replayed(self, events: list[Event], *, is_resumed: bool) -> Machine:
+    async def _replayed(self, events: list[JournalEvent], *, is_resumed: bool) -> Machine:
         self.machine = None
         machine = Machine(self._run, self._environment, events)
         slices = machine.replay()
@@ -251,9 +251,9 @@ class Driver:
 
     # ------------------------------------------------------------ commits
 
-    def _take_progress(self) -> Progress:
+    def _take_progress(self) -> RunProgress:
         events = [] if self.machine is None else self.machine.take_events()
-        progress = Progress(events, self._inbox_read)
+        progress = RunProgress(events, self._inbox_read)
         self._inbox_read = 0
         return progress
 
@@ -377,7 +377,7 @@ class Driver:
 
     # ------------------------------------------------------------ steps
 
-    def _start_steps(self, machine: Machine, steps: list[Step]) -> None:
+    def _start_steps(self, machine: Machine, steps: list[DurableStep]) -> None:
         # All steps wait for one future. If each waited for each cancelled step, cancelling a wide
         # run would take minutes.
         cancelled_steps: asyncio.Future[Any] | None = None
@@ -389,7 +389,7 @@ class Driver:
             self._unstarted.add(step.position)
 
     async def _perform(
-        self, machine: Machine, step: Step, cancelled_steps: asyncio.Future[Any] | None
+        self, machine: Machine, step: DurableStep, cancelled_steps: asyncio.Future[Any] | None
     ) -> None:
         self._unstarted.discard(step.position)
         if not self._unstarted and self._seconds_to_timer(machine) <= _CLOCK_ERROR:

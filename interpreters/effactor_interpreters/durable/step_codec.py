@@ -1,8 +1,8 @@
-"""`Travel` writes a step as text, so that any worker of Temporal can perform it.
+"""`StepCodec` writes a step as text, so that any worker of Temporal can perform it.
 
 A step is a stored value, `{kind: fields}`, in which functions, methods, classes and topics are
-their names in the `Catalog`. Whoever can write to the namespace can forge one. So reading checks
-the type of each field, and accepts as a step's function only what is listed or shared.
+their names in the `StepCatalog`. Whoever can write to the namespace can forge one. So reading
+checks the type of each field, and accepts as a step's function only what is listed or shared.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from effactor.actors._ref import ActorRef, HowToStop
 from effactor.errors import Unencodable
 from effactor.programs._effects import Effect
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.catalog import Catalog
+from effactor_interpreters.durable.step_catalog import StepCatalog
 from effactor_interpreters.durable.steps import STEPS
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
@@ -57,11 +57,13 @@ _FIELD_CLASSES: Final[dict[str, tuple[type[Any], ...]]] = {
 
 
 @final
-class Travel:
+class StepCodec:
     """Encodes and decodes the operations of steps."""
 
     def __init__(self, programs: Programs) -> None:
-        self._catalog = Catalog(programs.functions(), programs.modules(), programs.values.shared)
+        self._catalog = StepCatalog(
+            programs.functions(), programs.modules(), programs.values.shared
+        )
         self._values = programs.values.with_extension(self)
 
     def dumps(self, operation: object) -> str:
