@@ -1,4 +1,4 @@
-"""Wrong arguments and unusable files: one clear error run, and nothing stored is lost."""
+"""Wrong arguments and unusable files: one clear error each, and nothing stored is lost."""
 
 from __future__ import annotations
 
@@ -190,7 +190,7 @@ async def test_the_next_owner_waits_but_not_for_ever(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     link = file.with_name("link.db")
-    (link).symlink_to(file)
+    link.symlink_to(file)
     main = as_main(free_signal("go"))
     async with process(main, path=file) as durable:
         await durable.start(main(), id="r")
@@ -224,9 +224,8 @@ async def test_a_run_continues_after_its_file_has_failed(file: Path, fault: str)
         if fault == "locked":
             other.execute("BEGIN IMMEDIATE")
         else:
-            connection.execute(
-                "PRAGMA max_page_count = 1"
-            )  # as many as it has: SQLite's own full disk
+            # The file may not grow any more, which SQLite reports as a full disk.
+            connection.execute("PRAGMA max_page_count = 1")
         return "x" * 50_000
 
     main = as_main(free_call(fails).map(len))

@@ -1,4 +1,4 @@
-"""Three versions of the tickets service under load, with a kill at stuck deployment, and a rollback.
+"""Three versions of the tickets service under load, with a kill at each deployment, and a rollback.
 
 Version 2 is compatible with version 1. Version 3 inserts a step without `free_patched`, so the runs
 of the two are stuck under stuck other's code, and must lose nothing by that.
@@ -76,7 +76,7 @@ class Deployments:
 
     def __init__(self, journal: Durable, database: Path, front: socket.socket, back: str) -> None:
         self.crowd = Crowd(url(front))
-        self.stuck: list[set[str]] = []  # under stuck deployment
+        self.stuck: list[set[str]] = []  # under each deployment
         self._journal = journal
         self._database = database
         self._front = front

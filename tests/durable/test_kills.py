@@ -176,7 +176,7 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
 ) -> None:
     stuck = "SELECT id FROM runs WHERE state = 'stuck'"
     poison = owners.folder / "poison"
-    (poison).touch()
+    poison.touch()
     assert owners.exit_code(owners.start(lives.start_a_killer, where)) == KILLED_ITSELF
     for _ in range(9):
         assert owners.exit_code(owners.start(lives.own, "other")) == KILLED_ITSELF

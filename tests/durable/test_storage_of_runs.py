@@ -248,7 +248,9 @@ async def test_the_journal_has_each_beginning_its_arguments_and_the_wait_that_lo
     body = free_call(slow, "x" * 9000, 1).then(free_signal("ok").timeout(5).attempt())
     await life(body.then(pure(None)))
     async with outsider() as durable:
-        start, step, timeout, _ = [Reaction.loads(it.reaction) for it in await events_of(durable)]
+        start, step, timeout, _ = [
+            Reaction.loads(event.reaction) for event in await events_of(durable)
+        ]
     arguments = start.begun["0"].arguments or {}
     assert list(arguments) == ["label", "seconds"]
     assert sum(map(len, arguments.values())) <= 2000
