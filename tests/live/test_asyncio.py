@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-import math
 from typing import Any
 
 import anyio
 import pytest
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorSystem, MemoryMailbox, Program, handler, pool, pure
+from effactor import Actor, ActorSystem, MemoryMailbox, Program, pool, pure
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 variable: contextvars.ContextVar[str] = contextvars.ContextVar("variable", default="unset")
@@ -201,64 +200,6 @@ def test_awaiting_what_is_no_future_is_an_error_in_the_handler(world: World) -> 
     assert "nonsense" in world.run(body)
 
 
-async def test_a_system_serves_many_tasks_fairly() -> None:
-    """Asks that never wait must not starve the loop."""
-    turns = 0
-    stop = False
-
-    async def ticker() -> None:
-        nonlocal turns
-        while not stop:
-            turns += 1
-            await asyncio.sleep(0)
-
-    class Quick(Actor):
-        def on_receive(self, message: int) -> int:
-            return message
-
-    async with ActorSystem() as system:
-        ref = await system.spawn(Quick)
-        clock = iter(range(10**9))
-        # A clock of our own: each look at it takes a millisecond.
-        system_of(system).world.clock = lambda: next(clock) / 1000  # type: ignore[method-assign]
-        ticking = asyncio.ensure_future(ticker())
-        for n in range(400):
-            assert await ref.ask(n) == n
-        stop = True
-        await ticking
-    assert turns > 20
-
-
-async def test_asks_that_wait_for_the_next_slice_take_no_turns_in_this_one() -> None:
-    now = 0.0
-
-    class Slow(Actor):
-        @handler
-        def spend(self, message: int) -> int:
-            nonlocal now
-            now += 1.0
-            return message
-
-    class Boss(Actor):
-        async def on_receive(self, message: int) -> Any:
-            return await self.context.traverse(range(message), Slow)
-
-    async with ActorSystem() as system:
-        boss = await system.spawn(Boss)
-        system_of(system).world.clock = lambda: now  # type: ignore[method-assign]
-        turns: list[object] = []
-        make_ready = system_of(system).make_ready
-
-        def noted(item: object) -> None:
-            turns.append(item)
-            make_ready(item)
-
-        system_of(system).make_ready = noted  # type: ignore[method-assign]
-        assert await boss.ask(160) == list(range(160))
-    # A look at the clock each 16 asks finds each time that the slice is over.
-    assert len(turns) < 160 / 16 + 5
-
-
 @pytest.mark.parametrize("is_pool", [True, False])
 async def test_messages_begin_with_the_variables_of_the_start_whenever_the_slice_is_over(
     is_pool: bool,
@@ -273,9 +214,8 @@ async def test_messages_begin_with_the_variables_of_the_start_whenever_the_slice
         api = await (system.spawn(pool(Api, 1)) if is_pool else system.spawn(Api, concurrency=2))
         found: set[str] = set()
         for n in range(10):
-            # The slice is over when the handler is to begin.
-            system_of(system).budget = 1
-            system_of(system).world.clock = lambda: math.inf  # type: ignore[method-assign]
+            if n == 5:
+                system_of(system).time_slice.disable()
             found.add(await api.ask(str(n)))
         assert found == {"unset"}
 

@@ -624,7 +624,6 @@ def test_each_way_that_belongs_to_the_loop_is_refused_elsewhere(where: str, what
         if where == "handler":
             await asyncio.wait_for(things.threaded.ask(Call(misuse)), PATIENCE)
         else:
-            system_of(system).budget = 0  # asks have used it up: see the guide on threads
             await in_thread(misuse)
         assert await things.ref.ask("after") == "after"
         await things.end()

@@ -424,8 +424,7 @@ def test_an_ask_for_which_an_idle_actor_has_no_time_goes_to_the_next_instance() 
             registry = VirtualActorRegistry(system)
             assert await registry.ask(Numbered, "a", "who") == 1
             ref = (await system.get_actor(VirtualId.of(Numbered, "a").path)).stop
-            # The last of its slice of time: the ask finds the actor idle, and still has to wait.
-            system_of(system).budget, system_of(system).deadline = 1, 0.0
+            system_of(system).time_slice.disable()  # the actor is idle, and the ask still waits
             asked = asyncio.create_task(registry.ask(Numbered, "a", "who"))
             stopped = asyncio.create_task(ref("now"))
             assert await asked == 2

@@ -115,14 +115,7 @@ class LiveQueued(Live):
 
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def queued(system: ActorSystem) -> A:
-            system_of(system).renew = lambda: False  # type: ignore[method-assign]
-            drain = system_of(system).drain
-
-            def without_budget() -> None:
-                drain()
-                system_of(system).budget = 0
-
-            system_of(system).drain = without_budget  # type: ignore[method-assign]
+            system_of(system).time_slice.disable()
             return await body(system)
 
         return super().run(queued)
@@ -136,6 +129,7 @@ class LiveInTasks(Live):
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def in_tasks(system: ActorSystem) -> A:
             system_of(system).native = False
+            system_of(system).time_slice.disable()
             return await body(system)
 
         return super().run(in_tasks)
