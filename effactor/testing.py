@@ -1,4 +1,4 @@
-"""Simulated worlds for Hypothesis.
+"""Simulated worlds for Hypothesis, and the check of the laws of `returns`.
 
 `worlds()` draws simulated worlds, so that a test explores data and schedules together::
 
@@ -19,10 +19,15 @@ from effactor._lazy import public_names
 imported("effactor.testing", "hypothesis", "Hypothesis", "testing")
 
 if TYPE_CHECKING:
+    from effactor_interpreters.testing.laws import check_laws
     from effactor_interpreters.testing.worlds import World, worlds
 
-__all__ = ["World", "worlds"]
+__all__ = ["World", "check_laws", "worlds"]
 
 if not TYPE_CHECKING:
-    _HOMES = dict.fromkeys(__all__, "effactor_interpreters.testing.worlds")
+    _HOMES = {
+        "World": "effactor_interpreters.testing.worlds",
+        "check_laws": "effactor_interpreters.testing.laws",
+        "worlds": "effactor_interpreters.testing.worlds",
+    }
     __getattr__, __dir__ = public_names(__name__, _HOMES)

@@ -104,7 +104,10 @@ def _program(demand: str, result: Result[A, E]) -> Program[A, E]:
         return Pure(result.unwrap())
     if isinstance(result, Failure):
         return Fail(result.failure())
-    raise TypeError(f"{demand} a Success or Failure of returns, got {quoted(result)}")
+    raise TypeError(
+        f"{demand} a Success or Failure of returns, got {quoted(result)}; for an IOResult use "
+        "from_io_result, and for a Maybe from_maybe"
+    )
 
 
 E6 = TypeVar("E6")

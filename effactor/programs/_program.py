@@ -428,6 +428,17 @@ class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
         """The same as `from_result`, for functions of `returns`."""
         return from_result(inner_value)
 
+    @classmethod
+    def do(cls, _expression: Never, /) -> Never:
+        """Raise TypeError: the do-notation of programs is `@program` with `yield from`.
+
+        A generator expression, which `Result.do` takes, cannot wait for the result of a program.
+        """
+        raise TypeError(
+            "Program.do: a generator expression cannot wait for the result of a program; write a "
+            'function with @program, and in it "x = yield from p" for each "for x in p"'
+        )
+
     def __bool__(self) -> bool:
         """Raise TypeError, because the result is unknown before the program runs."""
         raise TypeError(

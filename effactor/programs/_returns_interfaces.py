@@ -1,8 +1,8 @@
 """The interfaces of the library `returns` that `Program` implements.
 
 To `returns` a program is "like a `Result`": it has a result, a failure, and a third parameter, its
-effects. So `flow`, `pipe`, the functions of `returns.pointfree`, `Fold` and `check_all_laws` accept
-programs.
+effects. So `flow`, `pipe`, the functions of `returns.pointfree` and `Fold` accept programs.
+`effactor.testing.check_laws` checks the laws of these interfaces.
 
 Nothing else in effactor imports these interfaces, and the types of `Program`'s methods are its own,
 so they do not need the mypy plugin of `returns`. What `flow` and `pointfree` make of programs is

@@ -30,8 +30,9 @@ import re
 import sys
 from contextvars import ContextVar
 from types import CodeType, CoroutineType
-from typing import TYPE_CHECKING, Any, TypeGuard, cast, dataclass_transform
+from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast, dataclass_transform
 
+from returns.primitives.container import BaseContainer
 from typing_extensions import TypeIs, TypeVar, override
 
 from effactor._quoting import quoted
@@ -99,11 +100,38 @@ def a_program(where: str, argument: str, value: Any) -> Program[Any, Any, Any]:
     """Return *value* if it is a program."""
     if is_program(value):
         return value
-    hint = " (call it: it is a function that returns a program)" if callable(value) else ""
-    if isinstance(value, CoroutineType):
+    hint = ""
+    if callable(value):
+        hint = " (call it: it is a function that returns a program)"
+    elif isinstance(value, CoroutineType):
         value.close()  # it is never awaited, and Python would warn
-        hint = "; await a coroutine, and write ref.free_ask(...) and the like for a program"
+        hint = (
+            "; await a coroutine, and write ref.free_ask(...) and the like for a program, or "
+            "free_call(function, *arguments)"
+        )
+    elif advice := advice_for(value):
+        hint = f"; {advice}"
     raise TypeError(f"{where}: {argument} must be a Program, got {quoted(value)}{hint}")
+
+
+AWAITABLE_ADVICE: Final = (
+    "write free_call(function, *arguments) for an async function, free_sleep(seconds) for "
+    "asyncio.sleep, and free_ask(ref, message) for an ask"
+)
+CONTAINER_ADVICE: Final = (
+    "convert it with from_result(result), from_maybe(maybe) or from_io_result(io_result)"
+)
+
+
+def advice_for(value: object) -> str | None:
+    """Say what to write instead of a value that is often mistaken for a program."""
+    if inspect.isawaitable(value):
+        return AWAITABLE_ADVICE
+    if isinstance(value, BaseContainer):
+        return CONTAINER_ADVICE
+    if type(value).__name__ == "Again":  # by name, because its module imports this one
+        return 'return it as the result: "return Again(program)", or pure(Again(program))'
+    return None
 
 
 def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:

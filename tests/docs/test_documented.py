@@ -71,7 +71,8 @@ NOT_SHOWN = {
     "Decider": "a type; deciders are shown",
     "Overflow": "a type; its values are shown",
     "SkipRepeats": "the guides describe it in words",
-    "laws": "for check_all_laws of returns",
+    "do": "it only raises an error that names @program",
+    "laws": "of returns; check_laws uses it",
     "ShutdownMode": "a type; the modes are shown",
     "StopPolicy": "a type; the policies are shown",
     # What the library raises: shown where it is printed, by its message.

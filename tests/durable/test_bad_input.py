@@ -99,7 +99,7 @@ async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> N
         ({"where": 5}, TypeError, "where must be the path of a file"),
         ({"where": ":memory:"}, ValueError, "where must be the path of a file"),
         ({"programs": order}, TypeError, "a list of functions with @program"),
-        ({"programs": [order(1)]}, TypeError, "not called"),
+        ({"programs": [order(1)]}, TypeError, "without calling it"),
         ({"programs": [as_main(pure(1)), as_main(pure(2))]}, ValueError, "two programs"),
         ({"handlers": {int: str}}, TypeError, "a subclass of Effect"),
         ({"grace_period": -1}, ValueError, "grace_period must be"),

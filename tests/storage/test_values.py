@@ -27,6 +27,7 @@ import pydantic
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from returns.io import IO, IOFailure, IOSuccess
 from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
 
@@ -141,7 +142,7 @@ keys = st.one_of(
     *(st.dates(), st.timedeltas(), st.uuids(), st.decimals(allow_nan=False), st.fractions()),
     *(st.datetimes(timezones=zones), st.times(timezones=zones), st.sampled_from(Right)),
 )
-wrappers: list[Any] = [Receipt, Box, Point, Grown, Success, Failure, Some]
+wrappers: list[Any] = [Receipt, Box, Point, Grown, Success, Failure, Some, IO, IOSuccess, IOFailure]
 values = st.recursive(
     keys,
     lambda inner: st.one_of(

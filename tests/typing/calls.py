@@ -6,6 +6,10 @@ from datetime import datetime
 from typing import Any, assert_type
 from uuid import UUID
 
+from returns.future import future, future_safe
+from returns.io import IO, IOResult, impure_safe
+from returns.maybe import Maybe, maybe
+from returns.result import Result, safe
 from vocabulary import counter
 
 from effactor import (
@@ -19,9 +23,11 @@ from effactor import (
     free_sleep,
     free_stop,
     free_uuid,
+    from_result,
     program,
     pure,
 )
+from effactor.programs import from_io_result, from_maybe
 
 
 def price(sku: str, quantity: int = 1, *, gift: bool = False) -> float:
@@ -44,6 +50,46 @@ free_call(price, 1)  # type: ignore[call-overload]  # pyright: ignore[reportCall
 free_call(price, "tea", colour=1)  # type: ignore[call-arg, arg-type]  # pyright: ignore[reportCallIssue]
 free_call(fetch, 1)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
 free_call(price("tea"))  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
+
+
+@safe(exceptions=(ValueError,))
+def parse(text: str) -> int:
+    return int(text)
+
+
+@future_safe
+async def download(url: str) -> bytes:
+    return url.encode()
+
+
+@impure_safe
+def read(path: str) -> str:
+    return path
+
+
+@maybe
+def find(sku: str) -> int | None:
+    return len(sku) or None
+
+
+@future
+async def ping(host: str) -> float:
+    return float(len(host))
+
+
+assert_type(free_call(parse, "1"), Program[Result[int, ValueError]])
+assert_type(free_call(parse, "1").bind(from_result), Program[int, ValueError])
+assert_type(free_call(download, "x"), Program[IOResult[bytes, Exception]])
+assert_type(free_call(download, "x").bind(from_io_result), Program[bytes, Exception])
+assert_type(free_call(read, "x"), Program[IOResult[str, Exception]])
+assert_type(free_call(find, "x"), Program[Maybe[int]])
+assert_type(free_call(find, "x").bind(from_maybe), Program[int, None])
+assert_type(free_call(ping, "x"), Program[IO[float]])
+
+
+def do_is_refused() -> None:
+    Program[int].do(number for number in [1])  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+
 
 assert_type(free_now(), Program[datetime])
 assert_type(free_random(), Program[float])

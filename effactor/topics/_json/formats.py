@@ -22,8 +22,10 @@ from typing import (
 )
 
 import msgspec
+from returns.io import IO, IOFailure, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing, Some
 from returns.result import Failure, Result, Success
+from returns.unsafe import unsafe_perform_io
 from typing_extensions import ReadOnly, is_typeddict, override
 
 from effactor._declared import declared_fields
@@ -193,12 +195,15 @@ class Formats:
     def _result(self, cls: type[Any], annotation: Any) -> Shape:
         first, second = _two_arguments(annotation)
         content = self.shape_of(first)
-        error = content if cls is Failure else self.shape_of(second)
+        error = content if cls in (Failure, IOFailure) else self.shape_of(second)
         variants = {
             "success": Variant(Success, content, Success[Any].unwrap, Success),
             "failure": Variant(Failure, error, Failure[Any].failure, Failure),
             "some": Variant(Some, content, Some[Any].unwrap, Some),
             "nothing": Variant(type(Nothing), self.shape_of(None), _no_content, _nothing),
+            "io": Variant(IO, content, unsafe_perform_io, IO),
+            "io_success": Variant(IOSuccess, content, _io_value, IOSuccess),
+            "io_failure": Variant(IOFailure, error, _io_error, IOFailure),
         }
         return containers.Variants(cls, variants)
 
@@ -206,7 +211,7 @@ class Formats:
         with_fields = _class_with_fields(cls)
         if with_fields is not None:
             return self._known.setdefault(annotation, with_fields(annotation, self.shape_of))
-        if cls in (Result, Success, Failure, Maybe, Some):
+        if cls in (Result, Success, Failure, Maybe, Some, IO, IOResult, IOSuccess, IOFailure):
             return self._result(cls, annotation)
         if issubclass(cls, Enum):
             return scalars.EnumMembers(cls)
@@ -264,6 +269,14 @@ class _Alias(Shape):
 def _two_arguments(annotation: Any) -> tuple[Any, ...]:
     """Return the first two arguments of a generic type; `Any` for each that is left out."""
     return (*get_args(annotation), Any, Any)[:2]
+
+
+def _io_value(result: IOResult[object, object]) -> object:
+    return unsafe_perform_io(result.unwrap())
+
+
+def _io_error(result: IOResult[object, object]) -> object:
+    return unsafe_perform_io(result.failure())
 
 
 def _no_content(_value: object) -> None:

@@ -16,6 +16,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 from uuid import UUID
 
+from returns.future import Future, FutureResult
+from returns.io import IO, IOResult, IOSuccess
+from returns.maybe import Maybe, Nothing
+from returns.result import Result, Success
+
 from effactor._fields import names_of
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import unaliased
@@ -30,24 +35,63 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 
-def call_answer(function: Callable[..., Any]) -> Any:
-    """Return the type that a function says it returns.
+_CONTAINERS_OF_DECORATORS: Final[dict[str, Any]] = {
+    "returns.result.safe": Success,
+    "returns.maybe.maybe": Maybe,
+    "returns.io.impure": IO,
+    "returns.io.impure_safe": IOSuccess,
+    "returns.future.future": IO,
+    "returns.future.future_safe": IOSuccess,
+}
+"""For each decorator of `returns`, the container in which `free_call` gives the result."""
 
-    Returns:
-        The annotation, inside `Awaitable` and the like; `Any` if there is none.
-    """
+
+def call_answer(function: Callable[..., Any]) -> Any:
+    """Return the type of the result of `free_call(function)`; `Any` if it declares none."""
     while isinstance(function, partial):
         function = function.func
     if isinstance(function, type):
         return function
-    target = function if hasattr(function, "__qualname__") else type(function).__call__
+    target: Any = function if hasattr(function, "__qualname__") else type(function).__call__
+    if inspect.isroutine(target) and hasattr(target, "__wrapped__"):
+        # These decorators copy the annotations of the function, which do not name the container.
+        container = _container_of_decorator(target)
+        if container is not None:
+            return container[_declared_result(target)]
+    return _declared_result(target)
+
+
+def _container_of_decorator(function: Any) -> Any:
+    """Return the container of the outermost decorator of `returns` around a function, or None."""
+    wrapper = inspect.unwrap(
+        function, stop=lambda each: _made_by(each) in _CONTAINERS_OF_DECORATORS
+    )
+    return _CONTAINERS_OF_DECORATORS.get(_made_by(wrapper))
+
+
+def _made_by(function: Any) -> str:
+    """Name the top-level function in whose source a function is defined, whatever it wraps."""
+    if not hasattr(function, "__code__"):
+        return ""
+    module = function.__globals__.get("__name__")
+    outermost = function.__code__.co_qualname.partition(".")[0]
+    return f"{module}.{outermost}"
+
+
+def _declared_result(function: Callable[..., Any]) -> Any:
+    """Return the return annotation of a function; for an awaitable, the type of its result."""
     try:
-        annotation = typing.get_type_hints(target).get("return", Any)
+        annotation = typing.get_type_hints(function).get("return", Any)
     except Exception:  # an annotation may name what is only imported for type checkers
         return Any
     origin = typing.get_origin(annotation)
+    arguments = typing.get_args(annotation)
+    if origin is FutureResult:
+        return IOSuccess[arguments[0]]  # type: ignore[valid-type]
+    if origin is Future:
+        return IO[arguments[0]]  # type: ignore[valid-type]
     if isinstance(origin, type) and issubclass(origin, Awaitable):
-        return typing.get_args(annotation)[-1]
+        return arguments[-1]
     return annotation
 
 
@@ -88,6 +132,15 @@ _ABSTRACT: Final[dict[Any, type[Any]]] = {
     **dict.fromkeys((abc.Set, abc.MutableSet), set),
 }
 
+_WRAPPERS: Final[dict[Any, Callable[[object], object]]] = {
+    Result: Success,
+    Success: Success,
+    IOResult: IOSuccess,
+    IOSuccess: IOSuccess,
+    IO: IO,
+}
+"""The containers of `returns` whose zero value holds the zero value of their first parameter."""
+
 
 def zero(annotation: Any) -> Any:
     """Return the zero value of a type: always the same, and a new object where it can change.
@@ -96,7 +149,7 @@ def zero(annotation: Any) -> Any:
         None, False, 0, an empty text or container; None for an optional type, else
         the first member of a union that has a zero; the first member of a literal
         or enum; a fixed date, time or UUID; an instance of a class whose fields all
-        have defaults. `NO_ZERO` if the type has none of these.
+        have defaults; a success or `Nothing` of `returns`. `NO_ZERO` if the type has none of these.
     """
     if typing.get_origin(annotation) is typing.Annotated:
         return zero(annotation.__origin__)
@@ -117,6 +170,11 @@ def zero(annotation: Any) -> Any:
             return None
         zeros = (zero(member) for member in arguments)
         return next((z for z in zeros if z is not NO_ZERO), NO_ZERO)
+    if origin is Maybe:
+        return Nothing
+    if origin in _WRAPPERS:
+        content = zero(arguments[0])
+        return NO_ZERO if content is NO_ZERO else _WRAPPERS[origin](content)
     if origin is tuple and arguments and Ellipsis not in arguments:
         members = tuple(zero(member) for member in arguments)
         return NO_ZERO if NO_ZERO in members else members

@@ -40,7 +40,8 @@ def dry_run(
     No actor, clock, random number or outside function is used. Each operation is recorded and gets
     a result at once. The result comes from *answers*. If there is none, it is the zero value of the
     declared type, such as `0`, `""`, an empty list, or None for an optional type. The type is the
-    reply type of the message, or for `free_call` the return annotation. Only `free_sleep` advances
+    reply type of the message, or for `free_call` the return annotation; with `@safe` and the
+    like it is in its container, as in `Success(0)`. Only `free_sleep` advances
     the time, which starts at 2000-01-01. Random numbers are 0.5, UUIDs count from 1, and a lookup
     always finds its actor. A signal without an answer never comes, so a timeout around it fires.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Iterable
+from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 from weakref import WeakKeyDictionary
@@ -14,7 +15,7 @@ from effactor._module_names import importable_module
 from effactor._quoting import class_of, quoted
 from effactor.errors import Unencodable
 from effactor.programs._program import Block
-from effactor.programs._structure import a_program
+from effactor.programs._structure import a_program, function_name, is_program
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -71,8 +72,8 @@ class Programs:
             body = getattr(function, "__effactor_program__", None)
             if body is None:
                 raise TypeError(
-                    f"{where}: programs must be functions with @program, not called, got "
-                    f"{quoted(function)}"
+                    f"{where}: programs must be functions with @program, "
+                    f"got {_mistake_in(function)}"
                 )
             name = body.function.__name__
             definition = self._definitions.setdefault(
@@ -162,6 +163,28 @@ class Programs:
                     if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
                 ]
         return globals_by_module
+
+
+def _mistake_in(entry: object) -> str:
+    """Say what a wrong entry of `programs` is, and what to write instead."""
+    name = function_name(entry)
+    if inspect.iscoroutinefunction(entry) or inspect.isasyncgenfunction(entry):
+        return (
+            f'the async function {name}; decorate it with @program, replace "async def" by "def", '
+            'and "await function(...)" by "yield from free_call(function, ...)"'
+        )
+    if inspect.isgeneratorfunction(entry):
+        return f"the generator function {name}; decorate it with @program"
+    if isinstance(entry, partial):
+        return "a partial; list its function, and give the arguments when you start a run"
+    if inspect.isroutine(entry):
+        return (
+            f"the plain function {name}; decorate it with @program, and run each of its steps with "
+            '"yield from"'
+        )
+    if is_program(entry):
+        return f"the program {quoted(entry)}; list its function, without calling it"
+    return quoted(entry)
 
 
 def _text_of(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:

@@ -19,8 +19,7 @@ from collections.abc import Collection
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
-from itertools import count, repeat
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, final
 
 from typing_extensions import override
 
@@ -29,13 +28,13 @@ from effactor._quoting import class_of
 from effactor.programs._environment import Call, current_key
 from effactor.programs._names import name_of, name_of_function
 from effactor.programs._operation import Operation
-from effactor.programs._program import ExitOf, Lash, Named
-from effactor.programs._retries import Retry
+from effactor.programs._program import ExitOf, Named
+from effactor.programs._retries import RetryAttempt
 from effactor.programs._sending import Ask, AskEphemeral
 from effactor.topics._operations import Publish
 from effactor_interpreters.fibers import signals
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.frames import LASH, SPAN
+from effactor_interpreters.fibers.frames import SPAN
 from effactor_interpreters.fibers.spans import Span
 
 if TYPE_CHECKING:
@@ -138,27 +137,16 @@ def using(values: Carried) -> Generator[None, None, None]:
                 token.var.reset(token)
 
 
-class _Attempt(Lash[Any, Any, Any]):
-    """One attempt of a retry. Its source is the program with the attempt's number."""
-
-    __slots__ = ()
-
-
-def _attempts(_fiber: Any, retry: Any, frames: Frame) -> tuple[Any, Frame]:
-    numbered: Any = zip(repeat(retry.source), count(1))
-    return cast("Retry[Any]", retry).expand(lambda _, end: _Attempt(next(numbered), end)), frames
-
-
 def _attempt(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
-    source, number = node.source
-    return source, fiber.in_span((LASH, node.function, frames), "attempt", attempt=number)
+    source, frames = Fiber.entries[RetryAttempt](fiber, node, frames)
+    return source, fiber.in_span(frames, "attempt", attempt=node.number)
 
 
 def _named(fiber: Any, node: Any, frames: Frame) -> tuple[Any, Frame]:
     return Fiber.entries[Named](fiber, node, fiber.in_span(frames, node.name))
 
 
-_WITH_SPANS: Final[Entries] = {Named: _named, Retry: _attempts, _Attempt: _attempt}
+_WITH_SPANS: Final[Entries] = {Named: _named, RetryAttempt: _attempt}
 
 
 @final

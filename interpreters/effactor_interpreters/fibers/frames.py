@@ -9,7 +9,7 @@ A branch may itself wait for branches, thousands deep, so nothing here recurses.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Never, TypeAlias
 
 from returns.result import Failure, Success
 
@@ -31,6 +31,7 @@ from effactor.programs._program import (
     Refine,
 )
 from effactor.programs._resources import Bracket, Ensure, OnInterrupt, Scoped, Uninterruptible
+from effactor.programs._retries import RetryAttempt
 from effactor_interpreters.fibers.effects import RewritingTable
 from effactor_interpreters.fibers.scopes import AmongHandlers, Scope
 from effactor_interpreters.fibers.signals import (
@@ -46,6 +47,7 @@ from effactor_interpreters.fibers.signals import (
     note,
     set_context,
 )
+from effactor_interpreters.fibers.yield_from_errors import check_yielded, explain, not_a_program
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -78,6 +80,7 @@ SCOPE: Final = 13  # the end of a scope
 ACQUIRE: Final = 14  # a resource is being acquired
 ON_INTERRUPT: Final = 15
 SPAN: Final = 16  # the end of a span of OpenTelemetry
+RETRY: Final = 17  # one attempt of a retry
 
 Frame = Any  # (kind, payload, next frame) or None: a recursive tuple, built millions of times
 
@@ -94,11 +97,7 @@ def enter(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
         return p.expand(), frames
     if isinstance(p, Operation):
         raise NoInterpreter(p.describe(), fiber.owner.description)
-    raise TypeError(
-        f'expected a Program, got {quoted(p)}; in a function with @program, write "yield from '
-        'program"; functions given to bind, recover_with, catch, traverse, bracket and similar '
-        "functions must return a Program"
-    )
+    raise not_a_program(p)
 
 
 def _named(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
@@ -146,6 +145,7 @@ Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Fra
 
 ENTRIES: Entries = {
     Lash: lambda _fiber, p, frames: (p.source, (LASH, p.function, frames)),
+    RetryAttempt: lambda _fiber, p, frames: (p.source, (RETRY, p.function, frames)),
     Catch: lambda _fiber, p, frames: (p.source, (CATCH, (p.classes, p.function), frames)),
     Attempt: lambda _fiber, p, frames: (p.source, (ATTEMPT, None, frames)),
     ExitOf: lambda _fiber, p, frames: (p.source, (EXIT, None, frames)),
@@ -260,10 +260,10 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                         fiber.die(other)
                         raise
                     elif kind != INTERRUPT:
-                        kind, error = fiber.raised(other)
+                        kind, error = fiber.raised(explain(other))
                     else:
                         what = "a program raised an exception while it was interrupted"
-                        fiber.overtake(*fiber.raised(other), what)
+                        fiber.overtake(*fiber.raised(explain(other)), what)
                 else:
                     if kind == INTERRUPT:
                         # Its `finally` performs effects; it goes on, masked, and
@@ -272,7 +272,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     elif kind == FAILURE:
                         fiber.mark(raised)
                     fiber.frames = (BLOCK, payload, frames)
-                    return p
+                    return _checked(payload, p)
             elif tag == ENSURE or (tag == ON_INTERRUPT and kind == INTERRUPT):
                 fiber.frames = _finalising(fiber, kind, error, frames)
                 return payload
@@ -305,6 +305,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
             elif kind == DEFECT:
                 if tag == REFINE and is_one_of(error, payload):
                     kind = FAILURE
+                elif tag == RETRY:
+                    _note_not_retried(error)
                 elif tag == EXIT:
                     fiber.frames = frames
                     return Pure(Died(error))
@@ -315,6 +317,29 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
             return error
         fiber.end_with(kind, error)
         return None
+
+
+def _checked(block: GeneratorType[Any, Any, Any], yielded: object) -> object:
+    """Return what a block has yielded, or a program that raises the error for a wrong value."""
+    try:
+        check_yielded(block, yielded)
+    except TypeError as error:
+        return FlatMap(Pure(error), _raise)
+    return yielded
+
+
+def _raise(error: BaseException) -> Never:
+    raise error
+
+
+def _note_not_retried(defect: BaseException) -> None:
+    if isinstance(defect, Exception):
+        name = type(defect).__name__
+        note(
+            defect,
+            f"retry repeats only failures, and this {name} is a defect; to retry it, write "
+            f".refine({name}) before .retry(...)",
+        )
 
 
 def _unmasked(fiber: Fiber, kind: int, error: Any) -> tuple[int, Any]:
@@ -349,7 +374,7 @@ def _recover(tag: int, payload: Any, error: Any) -> Any:
         return Pure(Failure(error))
     if tag == EXIT:
         return Pure(FailedWith(error))
-    if tag == LASH:
+    if tag in {LASH, RETRY}:
         return FlatMap(Pure(error), payload)
     if tag == CATCH and is_one_of(error, payload[0]):
         return FlatMap(Pure(error), payload[1])

@@ -21,8 +21,10 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from returns.io import IO, IOFailure, IOSuccess
 from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
+from returns.unsafe import unsafe_perform_io
 
 from effactor._quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
@@ -245,6 +247,9 @@ FORMS: Final[dict[type[Any], Form]] = {
     Interrupted: _constant("interrupted", Interrupted),
     Success: Form("Success", Success[Any].unwrap, _around(Success)),
     Failure: Form("Failure", Failure[Any].failure, _around(Failure)),
+    IO: Form("IO", unsafe_perform_io, _around(IO)),
+    IOSuccess: Form("IOSuccess", lambda v: unsafe_perform_io(v.unwrap()), _around(IOSuccess)),
+    IOFailure: Form("IOFailure", lambda v: unsafe_perform_io(v.failure()), _around(IOFailure)),
     Some: Form("Some", Some[Any].unwrap, _around(Some)),
     type(Nothing): _constant("Nothing", lambda: Nothing),
     Omitted: Form("omitted", lambda value: list(value.__omission__), _read_omitted),

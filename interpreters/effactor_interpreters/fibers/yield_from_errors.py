@@ -1,0 +1,157 @@
+"""The errors for `yield from` something that is not a program. Each names what to write instead.
+
+The engine never sees the operand of a `yield from`, only what Python makes of it:
+
+* A coroutine, or an object that is not iterable, makes Python raise a `TypeError` in the block.
+* `Failure` and `Nothing` of `returns` are iterable, and raise `UnwrapFailedError` in the block.
+* `Success`, `Some`, a future and a list are iterable, and yield something to the engine.
+
+`explain` replaces the first two errors when they leave the block. `check_yielded` finds the third
+case, also if the yielded value happens to be a program, as in `Success(program)`.
+
+Rejected: to make `yield from Success(1)` work. Its iterator ignores the value that the engine sends
+back, so the expression is always None, unless `returns` is monkey-patched.
+"""
+
+from __future__ import annotations
+
+import dis
+import re
+from inspect import isawaitable
+from types import GeneratorType
+from typing import TYPE_CHECKING, Any, Final
+
+from returns.primitives.exceptions import UnwrapFailedError
+
+from effactor._quoting import class_of, quoted
+from effactor.programs._program import Program
+from effactor.programs._structure import (
+    AWAITABLE_ADVICE,
+    CONTAINER_ADVICE,
+    advice_for,
+    is_program,
+)
+
+if TYPE_CHECKING:
+    from types import FrameType, TracebackType
+
+PROGRAM_ITERATOR: Final[str] = vars(Program)["__iter__"].__qualname__
+"""The name of the generator to which `yield from program` delegates."""
+
+_COROUTINE_TEXT: Final = "cannot 'yield from' a coroutine object"
+_NOT_ITERABLE_TEXT: Final = re.compile(r"'(.+)' object is not iterable")
+
+_CALL_ADVICE: Final = 'call it, as in "yield from checkout()"; or write free_call(function)'
+_ADVICE_BY_CLASS_NAME: Final = {
+    "Again": 'write "return Again(program)"',
+    "function": _CALL_ADVICE,
+    "method": _CALL_ADVICE,
+}
+_OTHER_ADVICE: Final = (
+    f'leave out "yield from" for a plain value; if it is awaitable, {AWAITABLE_ADVICE}'
+)
+
+
+def not_a_program(value: object) -> TypeError:
+    """Make the error for a value that the engine was given to evaluate."""
+    advice = advice_for(value) or (
+        'in a function with @program, write "yield from program"; functions given to bind, '
+        "recover_with, catch, traverse, bracket and similar functions must return a Program"
+    )
+    return TypeError(f"expected a Program, got {quoted(value)}; {advice}")
+
+
+def check_yielded(block: GeneratorType[Any, Any, Any], yielded: object) -> None:
+    """Raise `TypeError` if a block has yielded a value from a container, a future or a list.
+
+    A plain `yield program` is right, and so is a `yield from` an undecorated generator.
+    """
+    innermost: Any = block  # a generator, or any other iterator
+    while class_of(innermost) is GeneratorType and innermost.gi_yieldfrom is not None:
+        innermost = innermost.gi_yieldfrom
+    if class_of(innermost) is GeneratorType:
+        if _is_container_iterator(innermost.gi_frame):
+            container = innermost.gi_frame.f_locals["self"]
+            raise _wrong_operand(quoted(container), CONTAINER_ADVICE)
+    elif isawaitable(yielded) and not is_program(yielded):
+        raise _wrong_operand("a future", AWAITABLE_ADVICE)
+    elif class_of(innermost).__name__ == "coroutine_wrapper":  # from `coroutine.__await__()`
+        raise _wrong_operand("a coroutine", AWAITABLE_ADVICE)
+    elif not hasattr(innermost, "send"):
+        advice = "to run several programs, write gather(programs) or a for loop"
+        raise _wrong_operand(f"a collection that holds {quoted(yielded)}", advice)
+
+
+def explain(error: BaseException) -> BaseException:
+    """Replace Python's error for a wrong `yield from`; return any other error as it is.
+
+    The traceback of *error* must begin with the engine's frame that has resumed the block.
+    """
+    replacement = _replacement_for(error)
+    if replacement is None:
+        return error
+    replacement.__cause__ = error
+    return replacement.with_traceback(error.__traceback__)
+
+
+def _replacement_for(error: BaseException) -> TypeError | None:
+    if type(error) is UnwrapFailedError:
+        return _replace_unwrap_error(error)
+    if type(error) is not TypeError or not error.args or not isinstance(error.args[0], str):
+        return None
+    text = error.args[0]
+    if text.startswith(_COROUTINE_TEXT):
+        replacement = _wrong_operand("a coroutine", AWAITABLE_ADVICE)
+    elif match := _NOT_ITERABLE_TEXT.fullmatch(text):
+        class_name = match[1]
+        advice = _ADVICE_BY_CLASS_NAME.get(class_name, _OTHER_ADVICE)
+        replacement = _wrong_operand(f"an object of class {class_name}", advice)
+    else:
+        return None
+    entries = _entries_after_engine(error)
+    if entries and all(_is_at_yield_from(entry) for entry in entries):
+        return replacement
+    return None
+
+
+def _replace_unwrap_error(error: UnwrapFailedError) -> TypeError | None:
+    """Tell `yield from Failure(...)` from a call of `unwrap` and from a `for` loop."""
+    for depth, entry in enumerate(_entries_after_engine(error)):
+        if depth > 0 and _is_container_iterator(entry.tb_frame):
+            container = entry.tb_frame.f_locals.get("self", error.halted_container)
+            return _wrong_operand(quoted(container), CONTAINER_ADVICE)
+        if not _is_at_yield_from(entry):
+            break
+    return None
+
+
+def _wrong_operand(operand: str, advice: str) -> TypeError:
+    return TypeError(f"yield from: expected a Program, got {operand}; {advice}")
+
+
+def _is_container_iterator(frame: FrameType) -> bool:
+    module: str = frame.f_globals.get("__name__", "")
+    return module.startswith("returns.") and frame.f_code.co_name == "__iter__"
+
+
+def _entries_after_engine(error: BaseException) -> list[TracebackType]:
+    entries: list[TracebackType] = []
+    entry = error.__traceback__
+    while entry is not None:
+        entries.append(entry)
+        entry = entry.tb_next
+    return entries[1:]
+
+
+def _is_at_yield_from(entry: TracebackType) -> bool:
+    """Tell whether a frame has raised in a `yield from` itself, and not in computing its operand.
+
+    Python versions compile a `yield from` to different instructions. In all of them, these include
+    a `SEND`, and have the source position of the whole expression.
+    """
+    instructions = list(dis.get_instructions(entry.tb_frame.f_code))
+    started = [step for step in instructions if step.offset <= entry.tb_lasti]
+    if not started:
+        return False
+    position = started[-1].positions
+    return any(step.opname == "SEND" and step.positions == position for step in instructions)

@@ -1,0 +1,216 @@
+"""`check_laws`: the laws of the library `returns`, checked for programs by their behavior.
+
+The definitions of the laws are those of `returns`. Each builds two containers and compares them
+with `==`, which for programs compares the structure. So the laws get an `_Observed`: it passes each
+method on to its program, and its `==` runs both programs in the simulator.
+
+Rejected: `check_all_laws` with a patched `Program.__eq__`, which would change `==` for all threads;
+and an `==` that runs programs, because building and comparing a program must do nothing.
+"""
+
+from __future__ import annotations
+
+import inspect
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from zlib import crc32
+
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from typing_extensions import override
+
+from effactor._arguments import check_type, count
+from effactor.programs import Operation, Program, fail, free_log, free_sleep, handle, pure
+from effactor.programs._structure import a_program
+from effactor.traces._canonical import canonical
+from effactor_interpreters.simulation.scenario.run import simulate
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from returns.primitives.laws import Law
+
+_AnyProgram: TypeAlias = Program[Any, Any, Any]
+
+
+def check_laws(
+    programs: st.SearchStrategy[Program[Any, Any, Any]] | None = None, *, max_examples: int = 20
+) -> list[str]:
+    """Check the laws of the library `returns` for programs. Use it instead of `check_all_laws`.
+
+    Both sides of a law run in the simulator, with the same seed. They are equal if they perform the
+    same operations in the same order, and end alike.
+
+    Args:
+        programs: A strategy of Hypothesis for your own programs. Each runs in an empty system, so
+            it must spawn the actors that it needs. None draws programs that return, fail, raise,
+            sleep and log.
+        max_examples: The number of examples for each law, at least 1.
+
+    Returns:
+        The names of the laws, such as `ContainerN.left_identity_law`.
+
+    Raises:
+        AssertionError: If a law does not hold. It shows both behaviors, and a note names the law.
+    """
+    count("check_laws", "max_examples", max_examples)
+    if programs is None:
+        programs = _PROGRAMS
+    check_type("check_laws", "programs", programs, st.SearchStrategy, "a strategy of Hypothesis")
+    containers = programs.map(lambda drawn: _Observed(a_program("check_laws", "programs", drawn)))
+    names: list[str] = []
+    laws_by_interface: dict[type[Any], Any] = Program[Any].laws()
+    for interface, laws in laws_by_interface.items():
+        for law in laws:
+            name = f"{interface.__name__}.{law.name}"
+            try:
+                _check_law(law, containers, max_examples)
+            except AssertionError as error:
+                error.add_note(f"the law {name} does not hold")
+                raise
+            names.append(name)
+    return names
+
+
+def _check_law(law: Law, containers: st.SearchStrategy[_Observed], max_examples: int) -> None:
+    definition: Callable[..., None] = getattr(law, "definition")  # noqa: B009 - it has no type
+    parameters = inspect.signature(definition).parameters
+    strategies = {name: _strategy_for(each, containers) for name, each in parameters.items()}
+
+    @settings(
+        max_examples=max_examples,
+        deadline=None,
+        database=None,
+        report_multiple_bugs=False,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
+    @given(st.fixed_dictionaries(strategies))
+    def holds(arguments: dict[str, object]) -> None:
+        definition(**arguments)
+
+    holds()
+
+
+def _strategy_for(
+    parameter: inspect.Parameter, containers: st.SearchStrategy[_Observed]
+) -> st.SearchStrategy[object]:
+    """Choose the strategy for a parameter of a law by the text of its annotation.
+
+    `returns` writes a function as `Callable[[A], B]`, one that returns a container as
+    `Callable[[A], KindN[...]]`, a container as `ContainerN[A, E, F]`, and a value as `A`.
+    """
+    annotation = str(parameter.annotation)
+    if "Callable" in annotation:
+        results = containers if "KindN" in annotation else _VALUES
+        return st.lists(results, min_size=1, max_size=3).map(_PureFunction)
+    if "[" in annotation:
+        return containers
+    return _VALUES
+
+
+@dataclass(frozen=True)
+class _PureFunction:
+    """A function that chooses one of its results by the value of its argument.
+
+    Those of Hypothesis compare arguments with `==`, but the exceptions of two runs are never equal.
+    """
+
+    results: list[Any]
+
+    def __call__(self, argument: object) -> object:
+        checksum = crc32(canonical(argument).encode(errors="replace"))
+        return self.results[checksum % len(self.results)]
+
+
+class _Behavior(NamedTuple):
+    """What a program has done in one run."""
+
+    operations: list[str]
+    outcome: str
+
+
+@final
+class _Observed:
+    """A program with the methods that the laws call, and with an `==` that compares behavior."""
+
+    def __init__(self, program: _AnyProgram) -> None:
+        self.program = program
+
+    @staticmethod
+    def from_value(value: object) -> _Observed:
+        return _Observed(Program[Any].from_value(value))
+
+    @staticmethod
+    def from_failure(error: object) -> _Observed:
+        return _Observed(Program[Any].from_failure(error))
+
+    def map(self, function: Callable[[object], object]) -> _Observed:
+        return _Observed(self.program.map(function))
+
+    def alt(self, function: Callable[[object], object]) -> _Observed:
+        return _Observed(self.program.alt(function))
+
+    def bind(self, function: Callable[[object], _Observed]) -> _Observed:
+        return _Observed(self.program.bind(lambda value: function(value).program))
+
+    def lash(self, function: Callable[[object], _Observed]) -> _Observed:
+        return _Observed(self.program.lash(lambda error: function(error).program))
+
+    def apply(self, container: _Observed) -> _Observed:
+        return _Observed(self.program.apply(container.program))
+
+    def swap(self) -> _Observed:
+        return _Observed(self.program.swap())
+
+    def behavior(self) -> _Behavior:
+        """Run the program in the simulator."""
+        operations: list[str] = []
+
+        def record(operation: Operation[Any, Any]) -> _AnyProgram:
+            operations.append(operation.describe())
+            return operation
+
+        # The path of a run comes from the name of its program, and must not differ between sides.
+        recorded: Program[Any, Any] = handle(Operation)(record)(self.program.exit()).named("law")
+        run = simulate(recorded, seed=0)
+        if run.error is not None:
+            raise run.error
+        return _Behavior(operations, canonical(run.value))
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Observed) and self.behavior() == other.behavior()
+
+    @override
+    def __hash__(self) -> int:
+        return hash(self.behavior().outcome)
+
+    @override
+    def __repr__(self) -> str:
+        return repr(self.program)
+
+    @override
+    def __str__(self) -> str:
+        """Describe the behavior. `returns` puts this text into the error of a broken law."""
+        operations, outcome = self.behavior()
+        return f"<performs {operations} and ends with {outcome}>"
+
+
+def _raise_defect(number: int) -> int:
+    raise ArithmeticError(number)
+
+
+def _after_operation(operation: Program[None], ending: _AnyProgram) -> _AnyProgram:
+    return operation.then(ending)
+
+
+_VALUES: Final = st.integers(0, 9)
+_OPERATIONS: Final = st.one_of(
+    _VALUES.map(free_sleep), _VALUES.map(lambda number: free_log("debug", str(number)))
+)
+_ENDINGS: Final[st.SearchStrategy[_AnyProgram]] = st.one_of(
+    _VALUES.map(pure),
+    _VALUES.map(fail),
+    _VALUES.map(lambda number: pure(number).map(_raise_defect)),
+)
+_PROGRAMS: Final = st.one_of(st.builds(_after_operation, _OPERATIONS, _ENDINGS), _ENDINGS)
