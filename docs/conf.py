@@ -92,7 +92,7 @@ _private = [
     *("Node", "FunctionValue", "Handle", "Iterated", "Messages", "ResultLikeProgram"),
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
-    *("AppSystem", "Definition", "Intake", "OwnDefinition", "Running", "TestedAgent"),
+    *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RunOptions"),
 ]
 # What constructors that users never call name, and aliases of literals.

@@ -18,7 +18,14 @@ from effactor._quoting import quoted
 from effactor._type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.agents._events import CURRENT, Followed, Span, StreamResult, TaskEventType, outlet_of
+from effactor.agents._events import (
+    CURRENT,
+    Followed,
+    StreamResult,
+    TaskEventType,
+    TaskSpan,
+    outlet_of,
+)
 from effactor.agents._task import Assignment, Out, Task, TaskResult
 from effactor.errors import Failed
 from effactor.programs._environment import free_call
@@ -163,21 +170,23 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
         envelope: Followed | None = cell.current_envelope()
         task_id = task.id or cell.next_task_id()
         if envelope is not None and (envelope.trail is not None or outlet_of(envelope) is not None):
-            return await self._followed(task, Span(envelope, task_id, cell.ref.path), envelope)
+            return await self._followed(task, TaskSpan(envelope, task_id, cell.ref.path), envelope)
         if self.time_limit is not None or self.retries is not None:
-            return TaskResult(task_id, await self._insisting(task.input))
+            return TaskResult(task_id, await self._execute_with_retries(task.input))
         work: Any = self._execution()(task.input)
         # The usual case first.
         coroutine = work if type(work) is _COROUTINE else self._output(work)
         return TaskResult(task_id, await coroutine)
 
-    async def _followed(self, task: Task[In], span: Span, envelope: Followed) -> TaskResult[Out]:
+    async def _followed(
+        self, task: Task[In], span: TaskSpan, envelope: Followed
+    ) -> TaskResult[Out]:
         """Do a task, and tell of it: its start, one end, and what is in between."""
         CURRENT.set(span)
         try:
             if not span.tell("task_started", task.input):
                 await span.room()
-            output: Any = await self._insisting(task.input)
+            output: Any = await self._execute_with_retries(task.input)
         except GeneratorExit:
             raise  # the actor has crashed, or its world has ended: there is no event for this
         except Exception as error:
@@ -197,7 +206,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             outlet.push(StreamResult(result))
         return result
 
-    async def _insisting(self, given: In) -> Any:
+    async def _execute_with_retries(self, given: In) -> Any:
         """Call `execute` with the time limit and the retries of the class."""
         limit, retries = self.time_limit, self.retries
         execute = self._execution()

@@ -122,7 +122,7 @@ class Followed(Protocol):
         time_of_day: Returns the time of day.
     """
 
-    trail: Span | None
+    trail: TaskSpan | None
     stream: Outlet | None
     time_of_day: Callable[[], datetime]
 
@@ -147,7 +147,7 @@ class _Follower:
 
 
 @final
-class Span:
+class TaskSpan:
     """A task that is followed, from its start to its end.
 
     Attributes:
@@ -175,7 +175,7 @@ class Span:
         self.envelope: Followed = envelope
         self.follower: _Follower = follower
         self._ended = False
-        self.below: dict[Span, None] = {}
+        self.below: dict[TaskSpan, None] = {}
         if parent is not None:
             parent.below[self] = None
         envelope.trail = self
@@ -234,9 +234,9 @@ class Span:
         self._parent.below.pop(self, None)
         return has_room
 
-    def all_below(self) -> list[Span]:
+    def all_below(self) -> list[TaskSpan]:
         """List this task and all below it that have not ended, each before those below it."""
-        found: list[Span] = [self]
+        found: list[TaskSpan] = [self]
         for span in found:  # which grows
             found.extend(span.below)
         return found
@@ -261,7 +261,7 @@ class Relay:
         parent: Makes the task's span in that process, from the outlet that leads here.
     """
 
-    def __init__(self, span: Span) -> None:
+    def __init__(self, span: TaskSpan) -> None:
         self._span = span
         self.parent: Any = partial(_far_span, span.task_id, span.agent_path, span.follower.run_id)
         self.room: Callable[[], Coroutine[Any, Any, None]] = span.room
@@ -277,14 +277,14 @@ class Relay:
         self._span.pass_on(StreamEvent(item.event._replace(sequence=number)))
 
 
-def _far_span(task_id: str, agent_path: str, run_id: str, outlet: Outlet) -> Span:
-    span = object.__new__(Span)  # it tells nothing itself, and has no envelope
+def _far_span(task_id: str, agent_path: str, run_id: str, outlet: Outlet) -> TaskSpan:
+    span = object.__new__(TaskSpan)  # it tells nothing itself, and has no envelope
     span.task_id, span.agent_path, span.below = task_id, agent_path, {}
     span.follower = _Follower(outlet, None, run_id)
     return span
 
 
-CURRENT: Final[ContextVar[Span | None]] = ContextVar("effactor_task", default=None)
+CURRENT: Final[ContextVar[TaskSpan | None]] = ContextVar("effactor_task", default=None)
 """The task that an agent's code works on, also in its asyncio tasks; None without a listener.
 
 The context variables are those of the agent, which does one task at a time."""

@@ -37,8 +37,8 @@ from effactor.programs._environment import free_call
 from effactor.programs._program import Program
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._attempts import Attempts
+from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._handling import agents_event, send
-from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic
@@ -210,9 +210,9 @@ class StreamAgent(Generic[V, R]):
         if self.runs_nowhere():
             why = "does not run in any worker; write await app.start()"
             raise ActorStopped(self.name, value, why)
-        place = topic.parts[0], topic.key_of(value, key, partition), partition
+        destination = topic.parts[0], topic.key_of(value, key, partition), partition
         seconds = topic.app.ask_timeout if timeout is None else timeout
-        reply = await here.replies.ask(self.name, request, place, seconds)
+        reply = await here.replies.ask(self.name, request, destination, seconds)
         if reply.dropped:
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
@@ -362,7 +362,7 @@ class Instance:
     def __init__(self, agent: StreamAgent[Any, Any]) -> None:
         """Join the agent's consumer group."""
         self.agent = agent
-        self._first = Intake(
+        self._first = EventConsumer(
             agent.topic, agent.group, agent.concurrency, kept=True, rules=agent.rules
         )
 
@@ -386,26 +386,28 @@ class Instance:
             async for value in made:
                 await self._yielded(value)
 
-    def read(self) -> Intake:
+    def read(self) -> EventConsumer:
         """Return where the function takes its events: it may have sent them on to another topic."""
-        intake = self._first
-        while intake.next is not None:
-            intake = intake.next
-        return intake
+        consumer = self._first
+        while consumer.next is not None:
+            consumer = consumer.next
+        return consumer
 
     async def _yielded(self, value: Any) -> None:
         event = agents_event()
-        intake = self.read() if event is None else event.intake
-        if event is not None and event.number in intake.asks.waiting:
+        consumer = self.read() if event is None else event.consumer
+        if event is not None and event.number in consumer.asks.waiting:
             event.check()  # a reply cannot be taken back
         for sink in self.agent.sinks:
             made = sink(value)
             if inspect.isawaitable(made):
                 await made
         if event is not None:
-            await intake.asks.reply(event.number, value)
+            await consumer.asks.reply(event.number, value)
         else:
-            intake.asks.hint = "; to reply to one of several events, write await event.reply(value)"
+            consumer.asks.hint = (
+                "; to reply to one of several events, write await event.reply(value)"
+            )
 
 
 @final

@@ -160,7 +160,7 @@ class App:
         A value that the function yields goes to the sinks first, and then to the sender as the
         reply, if there is one. An event is acknowledged when the function takes the next event. If
         the function raises an exception, it is called again. A sender gets the exception. An event
-        without a sender is delivered again, and is a dead letter after its last try. A function
+        without a sender is delivered again, and is a dead letter after its last attempt. A function
         that fails before it has an event is called again and again, after up to 10 seconds.
 
         An event takes effect as a whole or not at all: its changes of tables, and what it yields

@@ -2,9 +2,10 @@
 
 What follows a failure depends on the events that the function had taken and not handled:
 
-- Several: nobody knows which one is bad. They come again at once, one by one, and no try counts.
+- Several: nobody knows which one is bad. They come again at once, one by one, and no attempt
+  counts.
 - One: its sender gets the error. Without a sender it comes again, until it is a dead letter.
-  If `on_window_close` has failed, that window is given up instead, and the event comes again.
+  If `on_window_close` has failed, that window is dead-lettered instead, and the event comes again.
 - None: the function cannot start, perhaps for want of its database. It is called again for ever.
   Only errors of the broker use up the attempts, because a member that it has ended never recovers.
   `OutOfOrder` ends the agent at once.
@@ -27,7 +28,7 @@ from effactor.streams._stream import HANDLED
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
-    from effactor.stream_agents._intake import Intake
+    from effactor.stream_agents._consumer import EventConsumer
 
 _RETURNED: Final = "its function has returned"
 _FIRST_PAUSE: Final = 0.1
@@ -36,7 +37,7 @@ _LONGEST_PAUSE: Final = 10.0
 
 
 class OutOfOrder(RuntimeError):
-    """An agent with concurrency does what needs events in order. Another try would not help."""
+    """An agent with concurrency does what needs events in order. Another attempt would not help."""
 
 
 @contextmanager
@@ -53,10 +54,12 @@ def own_cancellation() -> Generator[None]:
 
 @dataclass(eq=False, repr=False)
 class Attempts:
-    """Calls a function that handles the events of an intake."""
+    """Calls a function that handles the events of a consumer."""
 
     name: str
-    intake: Callable[[], Intake]  # a function, because `group_by` makes the agent read another
+    consumer: Callable[
+        [], EventConsumer
+    ]  # a function, because `group_by` makes the agent read another
     function: Callable[[], Awaitable[None]]
     why: str = ""  # why it has ended for good, unless that was the end of its app
     _failed_at: object = None  # the event of the last failure, or how many were handled before it
@@ -65,16 +68,16 @@ class Attempts:
 
     async def run(self) -> None:
         """Call the function until it returns, ends for good, or the app stops."""
-        here, why = self.intake().topic.app.connected(), "it was cancelled"
+        here, why = self.consumer().topic.app.connected(), "it was cancelled"
         try:
             while True:
-                HANDLED.set(None)  # the new call is no part of the try that has failed
+                HANDLED.set(None)  # the new call is no part of the attempt that has failed
                 try:
                     with own_cancellation():
                         await self.function()
-                    for intake in (self.intake(), *self.intake().merged.values()):
-                        intake.acknowledge(intake.taken, at_once=True)
-                        await intake.finish()
+                    for consumer in (self.consumer(), *self.consumer().merged.values()):
+                        consumer.acknowledge(consumer.taken, at_once=True)
+                        await consumer.finish()
                     why = _RETURNED
                     return
                 except SystemExit as error:  # which would end a worker with its status, such as 0
@@ -82,48 +85,48 @@ class Attempts:
                 except Exception as error:
                     why = f"its function failed: {quoted(error)}"
                     await self._failed(error)
-                if self.intake().is_over:
+                if self.consumer().is_over:
                     return
         finally:
-            if not (here.is_stopping or self.intake().is_over):
+            if not (here.is_stopping or self.consumer().is_over):
                 self.why = why
                 if why == _RETURNED:  # an error is reported by who gets it
                     here.system.log.warning("%s handles no more events here: %s", self.name, why)
                 here.ended = here.ended or ActorStopped(self.name, None, f"has ended: {why}")
-                self.intake().leave()
+                self.consumer().leave()
 
     async def _failed(self, error: Exception) -> None:
-        """Tell those who asked; let the other events come again, or give them up."""
-        every = self.intake(), *self.intake().merged.values()
+        """Tell those who asked; let the other events come again, or dead-letter them."""
+        every = self.consumer(), *self.consumer().merged.values()
         busy = [each for each in every if each.unhandled()] or every[:1]
-        intake, number = busy[0], sum(len(each.unhandled()) for each in busy)
-        events, log = intake.unhandled(), intake.system.log
+        consumer, number = busy[0], sum(len(each.unhandled()) for each in busy)
+        events, log = consumer.unhandled(), consumer.system.log
         for other in busy[1:]:
             other.singly = other.taken
             other.go_back()
         if isinstance(error, Outdated):  # no fault of the event
-            intake.go_back()
+            consumer.go_back()
             return
-        if number > 1 and intake.handled >= intake.singly:
+        if number > 1 and consumer.handled >= consumer.singly:
             text = "%s: %d events failed together, and are tried one by one: %s"
             log.warning(text, self.name, number, quoted(error))
-            intake.singly = intake.taken
-            intake.go_back()
+            consumer.singly = consumer.taken
+            consumer.go_back()
             return
         # Their senders decide whether to ask again.
-        if not isinstance(error, WindowFailed) and intake.fail(error) and events:
-            intake.acknowledge(intake.taken)
+        if not isinstance(error, WindowFailed) and consumer.fail(error) and events:
+            consumer.acknowledge(consumer.taken)
             return
-        first = events[0][1].id_of(events[0][2]) if events else intake.handled
+        first = events[0][1].id_of(events[0][2]) if events else consumer.handled
         if self._failed_at != first:
             self._failed_at, self._attempts, self._pause = (
                 first,
-                intake.attempts(),
+                consumer.attempts(),
                 _FIRST_PAUSE / 2,
             )
-        longest = intake.topic.app.connected().longest_pause
+        longest = consumer.topic.app.connected().longest_pause
         is_final = isinstance(error, WrongTime | OutOfOrder)
-        if events or is_final or error is intake.broken or longest != inf:  # a test is to end
+        if events or is_final or error is consumer.broken or longest != inf:  # a test is to end
             what = f"handling {first}" if events else "its function"
             seconds = self._attempts.failed(self.name, what, error)
         else:
@@ -131,15 +134,18 @@ class Attempts:
             text = "%s: its function failed, and is called again in %g s: %s"
             log.warning(text, self.name, seconds, quoted(error), exc_info=error)
         if seconds is not None and not is_final:
-            if await self._attempts.member.pause(min(seconds, longest), intake.go_back) and events:
+            if (
+                await self._attempts.member.pause(min(seconds, longest), consumer.go_back)
+                and events
+            ):
                 events[0][0].again(*events[0][1:])
-            intake.go_back()
+            consumer.go_back()
             return
         if not events:
             raise error
         self._failed_at = None  # the event keeps its id if it is sent again
         if isinstance(error, WindowFailed):
             error.dead_letter()
-            intake.go_back()
+            consumer.go_back()
         else:
-            intake.dead_letter(self.name, self._attempts.reason)
+            consumer.dead_letter(self.name, self._attempts.reason)

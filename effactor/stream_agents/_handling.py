@@ -1,8 +1,9 @@
-"""`Handling`: the event that a task handles, and what waits for its success.
+"""`EventAttempt`: the event that a task handles, and what waits for its success.
 
 Each event has an object of its own in the context variable `HANDLED`. So a task that the event
 starts knows this event, and not a later one, whose failure would discard what the task sends.
-After a failed try, its tasks get an error when they send: the next try sends the same again.
+After a failed attempt, its tasks get an error when they send: the next attempt sends the same
+again.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor.stream_agents._stores import Draft, Outdated, TableStore, Write
+from effactor.stream_agents._stores import ChangelogWrite, Draft, Outdated, TableStore
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor_interpreters.runtime.messages.dead_letters import LATE
@@ -25,22 +26,24 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from datetime import datetime
 
-    from effactor.stream_agents._intake import Intake
-    from effactor.stream_agents._timed_stores import TimedStore, Timing, Windowed
+    from effactor.stream_agents._consumer import EventConsumer
+    from effactor.stream_agents._timed_stores import EventTiming, TimedStore, Windowed
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.fibers.spans import Span
     from effactor_interpreters.runtime.system.system import System
 
 
-class Handling:
-    """One try of an event, or of a list of events. In an app with tables, it is a `Changes`."""
+class EventAttempt:
+    """One attempt at an event, or of a list of events. In an app with tables, it is a `Changes`."""
 
-    intake: Intake
-    number: int  # of its last event in the intake
+    consumer: EventConsumer
+    number: int  # of its last event in the consumer
     has_failed: bool = False
     span: Span | None = None  # of OpenTelemetry
-    outer: Handling | None = None  # the event of an agent, inside which another stream has this one
+    outer: EventAttempt | None = (
+        None  # the event of an agent, inside which another stream has this one
+    )
 
     def __init__(self) -> None:
         """Begin. From now on, this task handles this event."""
@@ -51,7 +54,7 @@ class Handling:
     @property
     def is_suspect(self) -> bool:
         """Whether it has failed together with others, so that it must not be put in a list."""
-        return self.number <= self.intake.singly
+        return self.number <= self.consumer.singly
 
     def check(self) -> object:
         """Raise what `count` would raise now."""
@@ -70,39 +73,39 @@ class Handling:
 
 @dataclass(eq=False, repr=False)
 class Listed:
-    """The list of events that an intake collects for `stream.batch`."""
+    """The list of events that a consumer collects for `stream.batch`."""
 
     loop: AbstractEventLoop
     wake: Callable[[], None]
     items: list[Any] = field(default_factory=list[Any])
     size: int = 0  # of a full list; 0 if the loop over the events takes no lists
     last: Any = None  # the event of which the last item was made
-    hurries: bool = False  # whether the list is due as it is
+    is_due: bool = False  # whether the list is due as it is
     _timer: TimerHandle | None = None
 
     def add(self, item: Any, within: float) -> bool:
         """Add an item; return whether the list is full. It is due *within* seconds of its first."""
         if not self.items:
-            self._timer = self.loop.call_later(within, self._hurry)
+            self._timer = self.loop.call_later(within, self._flush)
         self.items.append(item)
         return len(self.items) == self.size
 
-    def _hurry(self) -> None:
-        self.hurries = True
+    def _flush(self) -> None:
+        self.is_due = True
         self.wake()
 
-    def end(self, *, hurries: bool) -> list[Any]:
+    def end(self, *, is_due: bool) -> list[Any]:
         """Return the list, and begin the next one."""
         if self._timer is not None:
             self._timer.cancel()
-        made, self.items, self.hurries = self.items, [], hurries
+        made, self.items, self.is_due = self.items, [], is_due
         return made
 
 
-def agents_event() -> Handling | None:
+def agents_event() -> EventAttempt | None:
     """Return the event of an agent that this task handles; None if it handles none."""
-    event: Handling | None = HANDLED.get()
-    if event is not None and not event.intake.is_kept:
+    event: EventAttempt | None = HANDLED.get()
+    if event is not None and not event.consumer.is_kept:
         event = event.outer
     return None if event is None or event.is_over else event
 
@@ -112,12 +115,12 @@ async def send(
 ) -> None:
     """Publish with the acknowledgement of the agent's event that this task handles, or else now."""
     broker, event, key = system.topics.broker, agents_event(), topic.key_of(message, key)
-    if (last := HANDLED.get()) and last.has_failed and last.intake.is_kept:
+    if (last := HANDLED.get()) and last.has_failed and last.consumer.is_kept:
         what = f"nothing is sent to {topic.name}: the event that started this task has failed"
         system.log.warning(text := f"{what}; start a lasting task with @app.task")
         raise RuntimeError(text)
     system.told += 1
-    if event is not None and event.intake.system.topics.broker is broker:
+    if event is not None and event.consumer.system.topics.broker is broker:
         event.outputs.append(Output(broker.prepare(topic, message, key, partition)))
     elif (waits := broker.publish(topic, message, key, None, partition)) is not None:
         await waits
@@ -131,41 +134,41 @@ _POLL: Final = 0.002
 
 
 @final
-class Changes(Handling):
+class Changes(EventAttempt):
     """What an event changes in tables. Nothing of it counts before `count`."""
 
     is_tick: bool = False  # then there is no event, and tables only remove what has ended
     is_reporting: bool = False  # from the first call of an `on_window_close` on
     _sent: list[Any] | None = None  # its outputs, once the stores have their entries
-    _awaited: Sequence[Write] = ()  # of other origins, which the broker must store first
+    _awaited: Sequence[ChangelogWrite] = ()  # of other origins, which the broker must store first
     late: TableStore | None = None  # for which all its windows have closed
 
     def __init__(
-        self, event: Any, time: datetime, place: tuple[Any, Batch, int], source: str, origin: str
+        self, event: Any, time: datetime, position: tuple[Any, Batch, int], source: str, origin: str
     ) -> None:
         """Begin. From now on, this task changes tables for this event.
 
         Args:
             time: When it was received.
-            place: The member that has taken it, its batch, and its number there.
+            position: The member that has taken it, its batch, and its number there.
             source: The way by which it has come. Events of one source are in order.
             origin: Its consumer group and its topic, from `origin_of`.
         """
         self.event: Final = event
         self.time: Final = time
-        self._place = place
-        self.partition: Final[int] = place[1].partition
+        self._position = position
+        self.partition: Final[int] = position[1].partition
         self.source: Final = source
         self.origin: Final = origin
         self.drafts: Final[defaultdict[TableStore, Draft]] = defaultdict(Draft)
-        self.timings: Final[dict[Windowed, Timing]] = {}
-        self.unreported: Final[list[str]] = []  # why, for each window that is given up
+        self.timings: Final[dict[Windowed, EventTiming]] = {}
+        self.unreported: Final[list[str]] = []  # why, for each window that is dead-lettered
         self.is_alone: Final[bool] = current() is None
         super().__init__()
 
     def reads(self, origin: str) -> bool:
         """Tell whether the app still handles events of an origin, and does not send them on."""
-        loops: Any = self.intake.system.topics.loops  # not all of them are intakes
+        loops: Any = self.consumer.system.topics.loops  # not all of them are consumers
         last = (each for each in loops if getattr(each, "next", each) is None)
         return any(origin == origin_of(each, name) for each in last for name in each.topic.topics)
 
@@ -173,16 +176,23 @@ class Changes(Handling):
         """Let it stand for the time that has passed in the tables of its group."""
         self.is_tick = True
         for store in stores:
-            if store.partitions(self.intake):
+            if store.partitions(self.consumer):
                 self.drafts[store] = Draft()
                 store.time_of(self)
 
     @override
     def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
-        prepare, intake, origin = self.intake.system.topics.broker.prepare, self.intake, self.origin
+        prepare, consumer, origin = (
+            self.consumer.system.topics.broker.prepare,
+            self.consumer,
+            self.origin,
+        )
         return [
-            Output(prepare(store.changelog, entry, key), Write(store, key, entry, intake, origin))
+            Output(
+                prepare(store.changelog, entry, key),
+                ChangelogWrite(store, key, entry, consumer, origin),
+            )
             for store in self.drafts
             for key, entry in store.new_entries(self).items()
         ]
@@ -202,11 +212,11 @@ class Changes(Handling):
         self.is_over = True
         for store, timing in self.timings.items():
             if self.drafts[store].changed():
-                store.clocks[self.intake.group].learn(self, timing.time)
-        member, batch, number = self._place
+                store.clocks[self.consumer.group].learn(self, timing.time)
+        member, batch, number = self._position
         if self.unreported:
             reason = "; ".join(self.unreported)
-            member.dead_letter(batch, number, self.event, self.intake.group, reason)
+            member.dead_letter(batch, number, self.event, self.consumer.group, reason)
         if self.late is not None:
             reason = "it is late: its windows have closed"
             member.dead_letter(batch, number, self.event, f"table {self.late.name}", reason, LATE)
@@ -218,7 +228,7 @@ class Changes(Handling):
     async def finish(self) -> None:
         for write in self._awaited:
             while write.is_stored is None:
-                write.intake.acknowledge(write.intake.handled, at_once=True)
+                write.consumer.acknowledge(write.consumer.handled, at_once=True)
                 await sleep(_POLL if write.is_stored is None else 0)
             if not write.is_stored:
                 raise Outdated
@@ -237,11 +247,11 @@ class Changes(Handling):
         super().forget()
 
 
-def origin_of(intake: Intake, name: str) -> str:
+def origin_of(consumer: EventConsumer, name: str) -> str:
     """Describe a group and one of its topics. These decide which keys are in which partition."""
-    topic = intake.topic.parts[intake.topic.topics.index(name)]
-    partitions = intake.system.topics.broker.count_partitions(topic)
-    return f"{intake.group} from {topic.name}[{partitions}]"
+    topic = consumer.topic.parts[consumer.topic.topics.index(name)]
+    partitions = consumer.system.topics.broker.count_partitions(topic)
+    return f"{consumer.group} from {topic.name}[{partitions}]"
 
 
 def current() -> Changes | None:
@@ -255,5 +265,5 @@ def last_entries(outputs: list[Output]) -> list[Output]:
     kept: dict[object, Output] = {}
     for number, output in enumerate(outputs):
         write: Any = output.done
-        kept[(write.store, write.key) if type(write) is Write else number] = output
+        kept[(write.store, write.key) if type(write) is ChangelogWrite else number] = output
     return list(kept.values())

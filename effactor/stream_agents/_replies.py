@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
 
 
-Place: TypeAlias = tuple[Topic[Any], Key | None, int | None]
+Destination: TypeAlias = tuple[Topic[Any], Key | None, int | None]
 
 _HINT: Final = "declare the type of the events with app.topic(..., value_type=...)"
 _REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"
@@ -80,7 +80,7 @@ def _topic(name: str, codec: Codec) -> Topic[Any]:
 
 
 @final
-class Replies:
+class ReplyTopics:
     """Sends replies, and listens to the topics on which those to this process come."""
 
     def __init__(self, system: System, app: str) -> None:
@@ -93,14 +93,16 @@ class Replies:
         self._broker = system.topics.broker
         self._detach = [self._broker.attach(self)]
 
-    async def ask(self, agent: str, request: Envelope, place: Place, timeout: float) -> Envelope:
+    async def ask(
+        self, agent: str, request: Envelope, destination: Destination, timeout: float
+    ) -> Envelope:
         """Send an event at once, also inside an agent, and wait for the reply.
 
         Args:
             agent: Name of the agent, for errors.
             request: The event. Without `reply_to`, the reply comes on the topic of this process.
                 Without a `correlation_id`, it gets a new one.
-            place: The topic, the key and the partition of the event.
+            destination: The topic, the key and the partition of the event.
             timeout: Seconds to wait.
 
         Raises:
@@ -108,7 +110,7 @@ class Replies:
             ActorStopped: If the app stops first.
             ValueError: If another ask waits with the same id.
         """
-        (topic, key, partition), value = place, request.value
+        (topic, key, partition), value = destination, request.value
         name, number = request.reply_to or self._own, request.correlation_id or uuid4().hex
         if number in self._waiting:
             what = f"another ask already waits with {quoted(number)}"
@@ -220,8 +222,8 @@ class Replies:
 
 
 @final
-class Asks:
-    """The asks among the events that an intake has taken, until each has its one reply.
+class OpenAsks:
+    """The asks among the events that a consumer has taken, until each has its one reply.
 
     They are called by the numbers of their events, which begin with 1.
     """

@@ -42,8 +42,8 @@ from effactor.topics._codecs import Encoded
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from effactor.stream_agents._consumer import EventConsumer
     from effactor.stream_agents._handling import Changes
-    from effactor.stream_agents._intake import Intake
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.system.system import System
 
@@ -73,6 +73,8 @@ def can_change(value: Any) -> bool:
 @dataclass(slots=True)
 class Entry(Generic[V]):
     """An entry of a changelog. The last two fields are only for windows and keys that expire.
+
+    The name of this class is stored with each entry, so it must stay as it is.
 
     Attributes:
         value: Its value.
@@ -113,13 +115,13 @@ class Draft:
 
 @final
 @dataclass(eq=False, slots=True)
-class Write:
+class ChangelogWrite:
     """An entry on its way to the broker; None removes the key. It is the `done` of its `Output`."""
 
     store: TableStore
     key: Key
     entry: Any
-    intake: Intake
+    consumer: EventConsumer
     origin: str
     is_stored: bool | None = None  # until the broker has answered
 
@@ -129,9 +131,9 @@ class Write:
 
 
 @dataclass(eq=False, slots=True)
-class _Pending:
+class _PendingWrite:
     stored: Any  # what the broker has
-    last: Write
+    last: ChangelogWrite
     is_heard: bool = False
 
 
@@ -155,7 +157,7 @@ class TableStore:
     def reset(self) -> None:
         """Forget all entries."""
         self.entries: dict[Key, Any] = {}
-        self._pending: dict[Key, _Pending] = {}
+        self._pending: dict[Key, _PendingWrite] = {}
         self._worker = ""  # from the end of `restore` on
         self._rivals: set[str] = set()  # the origins in other workers that have been reported
 
@@ -204,19 +206,19 @@ class TableStore:
                 *(self.where, here, quoted(key), there),
             )
 
-    def send(self, write: Write) -> Write:
+    def send(self, write: ChangelogWrite) -> ChangelogWrite:
         """Take an entry that the broker is to get, so that the next event sees it already.
 
         Returns:
             The write of its key before it that has no answer yet, or else itself.
         """
         if (pending := self._pending.get(write.key)) is None:
-            pending = self._pending[write.key] = _Pending(self.entries.get(write.key), write)
+            pending = self._pending[write.key] = _PendingWrite(self.entries.get(write.key), write)
         before, pending.last = pending.last, write
         self.put(write.key, write.entry)
         return before
 
-    def settle(self, write: Write, *, is_stored: bool) -> None:
+    def settle(self, write: ChangelogWrite, *, is_stored: bool) -> None:
         """Learn that the broker has an entry that was sent, or has refused it."""
         if pending := self._pending.get(write.key):
             if is_stored and not pending.is_heard:
@@ -330,9 +332,9 @@ class TableStore:
 
     def check(self, changes: Changes, key: Key) -> None:
         """Make sure that an event may change a key."""
-        if changes.intake.concurrency > 1:
+        if changes.consumer.concurrency > 1:
             raise RuntimeError(
-                f"{self.where}: an agent with concurrency={changes.intake.concurrency} can only "
+                f"{self.where}: an agent with concurrency={changes.consumer.concurrency} can only "
                 "read tables, because it handles events out of order; write concurrency=1, and "
                 "start more workers"
             )

@@ -17,8 +17,8 @@ from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
 from effactor.programs._typevars import B, V
 from effactor.stream_agents._attempts import Attempts, OutOfOrder
+from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._handling import send
-from effactor.stream_agents._intake import Intake
 from effactor.stream_agents._timed_stores import UNKNOWN
 from effactor.streams._event_time import part_of
 from effactor.streams._sources import AwaitSource
@@ -34,10 +34,10 @@ else:
 
 V_co = TypeVar("V_co", covariant=True)
 
-Step: TypeAlias = "Callable[[Intake, Iterator[Any]], Iterator[Any]]"
+Step: TypeAlias = "Callable[[EventConsumer, Iterator[Any]], Iterator[Any]]"
 
 _BEGUN: Final[ContextVar[tuple[Any, object]]] = ContextVar("begun", default=(None, 0))
-"""The intake of the agent's stream that has last begun to run with steps, and `HANDLED` then.
+"""The consumer of the agent's stream that has last begun to run with steps, and `HANDLED` then.
 
 A stream of a topic that opens before the next event is part of the same run, as with `&`.
 """
@@ -58,17 +58,17 @@ class Event(Generic[V]):
 
     __slots__ = ("_asks", "_number", "headers", "key", "offset", "partition", "topic", "value")
 
-    def __init__(self, intake: Intake, value: V) -> None:
+    def __init__(self, consumer: EventConsumer, value: V) -> None:
         """Describe the event that was taken last."""
-        batch, number, key = intake.last()
+        batch, number, key = consumer.last()
         self.value: V = value
-        self.key: Any = intake.topic.key_from(key)
+        self.key: Any = consumer.topic.key_from(key)
         self.topic: str = batch.topic
         self.partition: int = batch.partition
         self.offset: int = batch.offset_of(number)
         self.headers: dict[str, Any] = batch.headers_of(number)
-        self._asks = intake.asks
-        self._number = intake.taken
+        self._asks = consumer.asks
+        self._number = consumer.taken
 
     async def reply(self, value: Any) -> None:
         """Send a reply to the sender of this event, if there is one without a reply.
@@ -95,7 +95,7 @@ class StreamT(Stream[V_co]):
     def __init__(
         self,
         topic: stream_agents.AppTopic[Any],
-        taken_from: Intake | str | None,
+        taken_from: EventConsumer | str | None,
         steps: tuple[Step, ...] = (),
     ) -> None:
         """Describe the stream; nothing is taken before a loop begins.
@@ -109,14 +109,18 @@ class StreamT(Stream[V_co]):
         self._from = taken_from
         self._steps = steps
 
-    def _open(self) -> Intake:
+    def _open(self) -> EventConsumer:
         source, (own, event) = self._from, _BEGUN.get()
-        if not isinstance(source, Intake) and event is HANDLED.get():
+        if not isinstance(source, EventConsumer) and event is HANDLED.get():
             name, group = (self.topic.topics, source), source or f"{own.group}.merged"
-            source = own.merged[name] = own.merged.get(name) or Intake(
+            source = own.merged[name] = own.merged.get(name) or EventConsumer(
                 self.topic, group, own.concurrency, kept=True, rules=own.rules
             )
-        return source.reopened() if isinstance(source, Intake) else Intake(self.topic, source)
+        return (
+            source.reopened()
+            if isinstance(source, EventConsumer)
+            else EventConsumer(self.topic, source)
+        )
 
     @property
     def source(self) -> StreamT[Any]:
@@ -125,12 +129,14 @@ class StreamT(Stream[V_co]):
 
     def events(self) -> StreamT[Event[V_co]]:
         """Return the same stream with `Event` objects, which have the key and the topic."""
-        return self._then(lambda intake, items: map(partial(Event, intake), items))
+        return self._then(lambda consumer, items: map(partial(Event, consumer), items))
 
     def items(self) -> StreamT[tuple[Any, V_co]]:
         """Return the same stream with pairs: `async for key, value in stream.items()`."""
         key = self.topic.key_from
-        return self._then(lambda intake, items: ((key(intake.last()[2]), item) for item in items))
+        return self._then(
+            lambda consumer, items: ((key(consumer.last()[2]), item) for item in items)
+        )
 
     @override
     def batch(self, size: int, *, within: float | None = None) -> Stream[list[V_co]]:
@@ -150,7 +156,7 @@ class StreamT(Stream[V_co]):
         """
         super().batch(size, within=within)  # which checks the arguments
         # A plain stream, because steps such as `events` and `group_by` need single events.
-        return Map(self._then(partial(Intake.lists, size=size, within=within or inf)), list)
+        return Map(self._then(partial(EventConsumer.lists, size=size, within=within or inf)), list)
 
     @overload
     def take(self, number: int) -> Stream[V_co]: ...
@@ -174,12 +180,12 @@ class StreamT(Stream[V_co]):
     def filter(self, keeps: Callable[[V_co], bool]) -> StreamT[V_co]:
         a_plain_function("filter", "keeps", keeps, "whether to keep an item")
 
-        def kept(intake: Intake, items: Iterator[Any]) -> Iterator[Any]:
+        def kept(consumer: EventConsumer, items: Iterator[Any]) -> Iterator[Any]:
             for item in items:
                 if keeps(item):
                     yield item
                 else:
-                    intake.skip()
+                    consumer.skip()
 
         return self._then(kept)
 
@@ -190,28 +196,28 @@ class StreamT(Stream[V_co]):
     def __aiter__(self) -> AsyncIterator[V_co]:
         return self._loop(self._open())
 
-    async def _loop(self, intake: Intake) -> AsyncIterator[V_co]:
-        acknowledge = intake.acknowledge
+    async def _loop(self, consumer: EventConsumer) -> AsyncIterator[V_co]:
+        acknowledge = consumer.acknowledge
         try:
-            while (found := intake.pull()) is not None:
+            while (found := consumer.pull()) is not None:
                 items: Any = (await found) if isawaitable(found) else found
                 if items is None:
                     return
-                for item in self._items(intake, items):
+                for item in self._items(consumer, items):
                     yield item
-                    acknowledge(intake.taken)  # the last item was handled
+                    acknowledge(consumer.taken)  # the last item was handled
         finally:
-            if not intake.is_kept:
-                intake.leave()
+            if not consumer.is_kept:
+                consumer.leave()
 
-    def _items(self, intake: Intake, items: Iterator[Any]) -> Iterator[Any]:
+    def _items(self, consumer: EventConsumer, items: Iterator[Any]) -> Iterator[Any]:
         for step in self._steps:
-            items = step(intake, items)
+            items = step(consumer, items)
         return items
 
     @override
     def begin(self) -> Running:
-        opened: list[Intake] = []
+        opened: list[EventConsumer] = []
         is_over = False
 
         def pull(_: None) -> Program[Any, Any, Any]:
@@ -237,7 +243,7 @@ class StreamT(Stream[V_co]):
             is_agents = opened and opened[0].is_kept
             return (None if is_over else opened[0].event or 0) if is_agents else 0
 
-        if isinstance(self._from, Intake) and self._from.is_kept:
+        if isinstance(self._from, EventConsumer) and self._from.is_kept:
             _BEGUN.set((self._from, HANDLED.get()))
         return Running(Pure(None).bind(pull), Pure(None).map(close), taken, event)
 
@@ -270,15 +276,15 @@ class StreamT(Stream[V_co]):
         if called == "<lambda>":
             hint = "write group_by(..., name=...)"
             raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
-        intake = self._open()
+        consumer = self._open()
         source = self.topic
-        partitions = intake.system.topics.broker.count_partitions(source.parts[0])
+        partitions = consumer.system.topics.broker.count_partitions(source.parts[0])
         kind = object if self._steps else source.plain.type  # a step may make other events
         target = source.app.topic(
-            f"{intake.group}.by-{called}", value_type=kind, partitions=partitions
+            f"{consumer.group}.by-{called}", value_type=kind, partitions=partitions
         )
         target.serve(source.codec)
-        return self._through("group_by", intake, target, function)
+        return self._through("group_by", consumer, target, function)
 
     def through(self, topic: stream_agents.AppTopic[V_co]) -> StreamT[V_co]:
         """Send the events to another topic, and continue with the events of that topic.
@@ -291,22 +297,29 @@ class StreamT(Stream[V_co]):
     def _through(
         self,
         where: str,
-        intake: Intake,
+        consumer: EventConsumer,
         topic: stream_agents.AppTopic[Any],
         key: Callable[[Any], Key] | None,
     ) -> StreamT[Any]:
-        if intake.concurrency > 1:
+        if consumer.concurrency > 1:
             raise OutOfOrder(
-                f"{where}: {intake.group} handles {intake.concurrency} events at once, out of "
+                f"{where}: {consumer.group} handles {consumer.concurrency} events at once, out of "
                 "order; write concurrency=1, and start more workers"
             )
-        following = intake.next
+        following = consumer.next
         if following is None:
-            following = Intake(topic, intake.shared, kept=intake.is_kept, rules=intake.rules)
-            intake.next, following.previous, intake.is_kept = following, intake, True
-            following.sources = UNKNOWN if intake.shared else 1  # else no broker lists the group
-            sent, name = StreamT[Any](self.topic, intake, self._steps), f"{where} of {intake.group}"
-            attempts = Attempts(name, lambda: intake, partial(_send_on, sent, intake, topic, key))
+            following = EventConsumer(
+                topic, consumer.shared, kept=consumer.is_kept, rules=consumer.rules
+            )
+            consumer.next, following.previous, consumer.is_kept = following, consumer, True
+            following.sources = UNKNOWN if consumer.shared else 1  # else no broker lists the group
+            sent, name = (
+                StreamT[Any](self.topic, consumer, self._steps),
+                f"{where} of {consumer.group}",
+            )
+            attempts = Attempts(
+                name, lambda: consumer, partial(_send_on, sent, consumer, topic, key)
+            )
             self.topic.app.connected().run(name, attempts.run)
         elif following.topic.name != topic.name:
             hint = "use the stream of that topic"
@@ -316,7 +329,7 @@ class StreamT(Stream[V_co]):
 
 async def _send_on(
     stream: StreamT[Any],
-    intake: Intake,
+    consumer: EventConsumer,
     topic: stream_agents.AppTopic[Any],
     key: Callable[[Any], Key] | None,
 ) -> None:
@@ -324,12 +337,12 @@ async def _send_on(
     # Not for `through`: other programs may read its topic.
     names_source = key is not None and any(it.has_event_time for it in topic.app.tables.timed)
     async for value in stream:
-        (batch, _, own), event = intake.last(), intake.taken
+        (batch, _, own), event = consumer.last(), consumer.taken
         own = own if key is None else topic.key_of(value, key(value))
-        source = f"{intake.source}{batch.topic}/{batch.partition} " if names_source else ""
-        ask = intake.asks.waiting.get(event)
+        source = f"{consumer.source}{batch.topic}/{batch.partition} " if names_source else ""
+        ask = consumer.asks.waiting.get(event)
         message = Envelope(value, source=source) if source else value
         if ask is not None:
             message = replace(ask, value=value, source=source)
-        await send(intake.system, topic.parts[0], message, own)
-        intake.asks.waiting.pop(event, None)  # the receiver of the new event replies
+        await send(consumer.system, topic.parts[0], message, own)
+        consumer.asks.waiting.pop(event, None)  # the receiver of the new event replies

@@ -24,8 +24,8 @@ from effactor._arguments import check_type, imported
 from effactor._quoting import quoted
 from effactor.stream_agents._agents import Instance
 from effactor.stream_agents._attempts import Attempts, own_cancellation
-from effactor.stream_agents._intake import Intake
-from effactor.stream_agents._replies import Replies
+from effactor.stream_agents._consumer import EventConsumer
+from effactor.stream_agents._replies import ReplyTopics
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
@@ -62,9 +62,9 @@ class AppSystem:
                 self.system.topics.broker.begin(Subscription(part, agent.group))
 
     @cached_property
-    def replies(self) -> Replies:
+    def replies(self) -> ReplyTopics:
         """The asks of this process that wait for replies."""
-        return Replies(self.system, self._app.id)
+        return ReplyTopics(self.system, self._app.id)
 
     @cached_property
     def leader(self) -> Leader:
@@ -178,8 +178,8 @@ class Leader:
         self._here = app.connected()
         self._topic = app.topic(f"{app.id}-leader", value_type=str, partitions=1)
         self._claims: dict[str, asyncio.Event] = {}  # each is set when it has come back
-        self._intake = Intake(self._topic, self._topic.name, kept=True)
-        self._here.run(self._topic.name, self._attend)
+        self._consumer = EventConsumer(self._topic, self._topic.name, kept=True)
+        self._here.run(self._topic.name, self._read_claims)
 
     def claiming(self, name: str, call: Call) -> Call:
         """Return what makes a call soon, if this worker is the leader and the last one is over."""
@@ -194,13 +194,13 @@ class Leader:
         self._here.run(name, calls)
         return partial(self._topic.send, value=claim)
 
-    async def _attend(self) -> None:
+    async def _read_claims(self) -> None:
         try:
-            await Attempts(self._topic.name, lambda: self._intake, self._read).run()
+            await Attempts(self._topic.name, lambda: self._consumer, self._read).run()
         finally:
-            self._intake.leave()
+            self._consumer.leave()
 
     async def _read(self) -> None:
-        async for claim in StreamT[str](self._topic, self._intake):
+        async for claim in StreamT[str](self._topic, self._consumer):
             if claim in self._claims:
                 self._claims[claim].set()

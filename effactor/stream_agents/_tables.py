@@ -21,7 +21,13 @@ from effactor._quoting import quoted
 from effactor._type_hints import unaliased
 from effactor.programs._structure import a_function
 from effactor.stream_agents._handling import Changes, current
-from effactor.stream_agents._stores import NONE, Entry, TableStore, can_change, check_key_type
+from effactor.stream_agents._stores import (
+    NONE,
+    Entry,
+    TableStore,
+    can_change,
+    check_key_type,
+)
 from effactor.stream_agents._timed_stores import Expiring, TimedStore, Windowed
 from effactor.streams._event_time import LONGEST
 from effactor.streams._windows import Windows
@@ -168,7 +174,7 @@ class WindowedTable(Collection[Any], Generic[V]):
     def __getitem__(self, key: Any) -> WindowValues[V]:
         """Return the values in the open windows of the event, the oldest window first."""
         store, (changes, slots) = self._store, self._slots(key)
-        if not slots and changes.intake.concurrency == 1 and store.default:
+        if not slots and changes.consumer.concurrency == 1 and store.default:
             # There is nothing that it could change in place.
             changes.late = store if can_change(store.default()) else changes.late
         return WindowValues({start: store.get(changes, slot) for start, slot in slots.items()})

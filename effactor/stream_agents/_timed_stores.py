@@ -43,15 +43,15 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.stream_agents._handling import send
-from effactor.stream_agents._stores import Entry, TableStore, Write
+from effactor.stream_agents._stores import ChangelogWrite, Entry, TableStore
 from effactor.streams._event_time import moment
 from effactor.topics._codecs import Envelope
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.stream_agents._consumer import EventConsumer
     from effactor.stream_agents._handling import Changes
-    from effactor.stream_agents._intake import Intake
     from effactor.streams._windows import Windows
     from effactor.topics._broker import Group
     from effactor.topics._topic import Key
@@ -63,11 +63,11 @@ _RECENT: Final = range(2010, 2040)
 
 
 class WrongTime(ValueError):
-    """The time of an event cannot be right. Another try would not help."""
+    """The time of an event cannot be right. Another attempt would not help."""
 
 
 class WindowFailed(Exception):
-    """`on_window_close` has raised its cause. After the last try, only the window is given up."""
+    """`on_window_close` has raised its cause. If it keeps failing, the window is dead-lettered."""
 
     dead_letter: Callable[[], None]
 
@@ -98,27 +98,30 @@ class TimedStore(TableStore, ABC):
     def new_entries(self, changes: Changes) -> dict[Key, Any]:
         entries = super().new_entries(changes)
         for entry in filter(None, entries.values()):
-            entry.group, entry.time = changes.intake.group, self.time_of(changes)
+            entry.group, entry.time = changes.consumer.group, self.time_of(changes)
         return self.removals(changes) | entries if entries or changes.is_tick else entries
 
     def time_of(self, changes: Changes) -> datetime:
         """Return the time of an event."""
         return changes.time
 
-    def partitions(self, intake: Intake, number: int | None = None) -> list[int]:
+    def partitions(self, consumer: EventConsumer, number: int | None = None) -> list[int]:
         """List the partitions whose entries an agent removes, or its partition of this *number*.
 
         Once it has changed the table, it takes over those of groups and partitions that are gone.
         """
-        if intake.group not in self.groups.values():
+        if consumer.group not in self.groups.values():
             return [] if number is None else [number]
-        live, size = [getattr(it, "group", "") for it in intake.system.topics.loops], _size(intake)
-        own = [at for at, its in self.groups.items() if its == intake.group or its not in live]
+        live, size = (
+            [getattr(it, "group", "") for it in consumer.system.topics.loops],
+            _size(consumer),
+        )
+        own = [at for at, its in self.groups.items() if its == consumer.group or its not in live]
         return own if number is None else sorted({number, *(a for a in own if a % size == number)})
 
-    def due(self, intake: Intake, clock: datetime) -> list[int]:
+    def due(self, consumer: EventConsumer, clock: datetime) -> list[int]:
         """List the partitions in which an agent has something to remove at an event time."""
-        return [at % _size(intake) for at in self.partitions(intake) if self.is_due(at, clock)]
+        return [at % _size(consumer) for at in self.partitions(consumer) if self.is_due(at, clock)]
 
     @abstractmethod
     def removals(self, changes: Changes) -> dict[Key, Any]:
@@ -168,7 +171,7 @@ class Expiring(TimedStore):
 
     @override
     def removals(self, changes: Changes) -> dict[Key, Any]:
-        partitions = self.partitions(changes.intake, changes.partition)
+        partitions = self.partitions(changes.consumer, changes.partition)
         return {key: None for at in partitions for key in self._gone[at]}
 
     @override
@@ -184,21 +187,21 @@ class Clock:
 
     Attributes:
         sources: For each partition, the latest time from each of its sources.
-        floor: A time that all sources have reached, also those that are idle.
+        watermark: A time that all sources have reached, also those that are idle.
         earliest: The earliest time of the events since `keep_time` has set this to None.
     """
 
     sources: dict[int, dict[str, datetime]] = field(default_factory=dict[int, dict[str, datetime]])
-    floor: datetime = _NEVER
+    watermark: datetime = _NEVER
     earliest: datetime | None = None
 
     def with_event(self, changes: Changes, time: datetime) -> datetime:
         """Return the least of the clocks of an event's partition, if that event counts."""
         times = self.sources.get(changes.partition, {})
         times = times | {changes.source: max(time, times.get(changes.source, time))}
-        if len(times) < changes.intake.sources:
-            return self.floor
-        return max(self.floor, min(times.values()))
+        if len(times) < changes.consumer.sources:
+            return self.watermark
+        return max(self.watermark, min(times.values()))
 
     def learn(self, changes: Changes, time: datetime) -> None:
         """Let an event count."""
@@ -207,7 +210,7 @@ class Clock:
         self.earliest = min(time, self.earliest or time)
 
 
-class Timing(NamedTuple):
+class EventTiming(NamedTuple):
     """The time of an event, the start of the oldest window that it leaves open, and its windows."""
 
     time: datetime
@@ -229,7 +232,9 @@ class Windowed(TimedStore):
         # The keys of the changelog, by the key of the table and by partition.
         self._by_key: dict[Key, dict[datetime, Key]] = {}
         self._by_start: defaultdict[int, dict[datetime, dict[Key, Key]]] = defaultdict(dict)
-        self.given_up: dict[Key, str] = {}  # why, for windows whose `on_close` has had its attempts
+        self.dead_lettered: dict[
+            Key, str
+        ] = {}  # why, for windows whose `on_close` failed each attempt
         self._shown = _NEVER  # the oldest start in `_by_key`, for windows of the world's time
 
     @property
@@ -256,7 +261,7 @@ class Windowed(TimedStore):
             return
         start, text = datetime.fromisoformat(slot[:32]), self.text_in(slot)
         if old is not None:
-            self.given_up.pop(key, None)
+            self.dead_lettered.pop(key, None)
             _discard(self._by_start[old.partition], start, text)
             _discard(self._by_key, text, start)
         if entry is not None:
@@ -265,7 +270,7 @@ class Windowed(TimedStore):
                 self._by_key.setdefault(text, {})[start] = key
 
     @override
-    def settle(self, write: Write, *, is_stored: bool) -> None:
+    def settle(self, write: ChangelogWrite, *, is_stored: bool) -> None:
         if not is_stored:
             self.clocks.clear()  # earlier events come again
         super().settle(write, is_stored=is_stored)
@@ -285,29 +290,29 @@ class Windowed(TimedStore):
         return [(text, start) for start, at in starts for text in windows[at][start]]
 
     def _closed(self, changes: Changes) -> list[tuple[Key, datetime]]:
-        partitions = self.partitions(changes.intake, changes.partition)
+        partitions = self.partitions(changes.consumer, changes.partition)
         return self._before(partitions, self.timing(changes).oldest)
 
-    def timing(self, changes: Changes) -> Timing:
+    def timing(self, changes: Changes) -> EventTiming:
         """Place an event in time."""
         if self not in changes.timings:
-            windows, clock = self.windows, self.clocks[changes.intake.group]
+            windows, clock = self.windows, self.clocks[changes.consumer.group]
             oldest = self._oldest(changes)
             if windows.time is None:  # the clock of the last worker may have been ahead
                 time = reached = max(changes.time, oldest)
             elif changes.is_tick:
-                time = reached = clock.floor
+                time = reached = clock.watermark
             else:
                 time = self._event_time(changes, windows.time(changes.event))
                 reached = clock.with_event(changes, time)
             if reached > _NEVER:
                 oldest = max(oldest, windows.oldest_open(reached))
             starts = [] if changes.is_tick else [s for s in windows.starts(time) if s >= oldest]
-            changes.timings[self] = Timing(time, oldest, starts)
+            changes.timings[self] = EventTiming(time, oldest, starts)
         return changes.timings[self]
 
     def _event_time(self, changes: Changes, value: Any) -> datetime:
-        if changes.is_alone and changes.number - changes.intake.handled > 1:
+        if changes.is_alone and changes.number - changes.consumer.handled > 1:
             hint = "loop over single events"
             raise RuntimeError(f"{self.where}: a list of events has no single time; {hint}")
         try:
@@ -348,8 +353,8 @@ class Windowed(TimedStore):
         assert self.on_close is not None
         for text, start in self._closed(changes):
             key, slot = self.key_of(text), self.slot(text, start)
-            if slot in self.given_up:
-                changes.unreported.append(self.given_up[slot])
+            if slot in self.dead_lettered:
+                changes.unreported.append(self.dead_lettered[slot])
                 continue
             value = self.entries[slot].value
             try:
@@ -358,7 +363,7 @@ class Windowed(TimedStore):
             except Exception as error:
                 call = f"on_window_close({quoted(key)}, {start}, {quoted(value)})"
                 failed = WindowFailed(f"{self.where}: {call} failed with {quoted(error)}")
-                failed.dead_letter = partial(self.given_up.update, {slot: str(failed)})
+                failed.dead_letter = partial(self.dead_lettered.update, {slot: str(failed)})
                 raise failed from error
 
     @override
@@ -368,8 +373,8 @@ class Windowed(TimedStore):
         return bool(starts) and not self.windows.is_open(min(starts), clock)
 
 
-def _size(intake: Intake) -> int:
-    return max(map(intake.system.topics.broker.count_partitions, intake.topic.parts))
+def _size(consumer: EventConsumer) -> int:
+    return max(map(consumer.system.topics.broker.count_partitions, consumer.topic.parts))
 
 
 def _discard(groups: dict[Any, dict[Any, Key]], group: Any, member: Any) -> None:
@@ -388,29 +393,31 @@ _IDLE: Final = 1.0
 """Seconds for which a source must have sent nothing to be idle."""
 
 
-async def keep_time(intake: Intake, stores: list[TimedStore]) -> None:
-    """Move the clocks of an agent's tables, for as long as it takes its events from *intake*."""
-    stages, group, topic = [intake], intake.group, intake.topic
+async def keep_time(consumer: EventConsumer, stores: list[TimedStore]) -> None:
+    """Move the clocks of an agent's tables, for as long as it takes its events from *consumer*."""
+    stages, group, topic = [consumer], consumer.group, consumer.topic
     while stages[0].previous is not None:
         stages.insert(0, stages[0].previous)
     # Other programs may read the other topics, and would not know a tick.
     is_own = topic.name.startswith(f"{group}.by-") or group == f"{topic.app.id}-{topic.name}"
-    merges = intake.sources == UNKNOWN
+    merges = consumer.sources == UNKNOWN
     stores = [each for each in stores if (merges if each.has_event_time else is_own)]
-    while stores and intake.next is None and not intake.is_over:
+    while stores and consumer.next is None and not consumer.is_over:
         try:
-            if intake.sources == UNKNOWN:
+            if consumer.sources == UNKNOWN:
                 counts = [sum(len(each.ends) for each in await _groups(s)) for s in stages[:-1]]
-                intake.sources = len(topic.parts) * prod(counts)
+                consumer.sources = len(topic.parts) * prod(counts)
             for partition in await _pass_time(stages, stores, ticks=is_own):
                 tick = Envelope(None, source=TICK)
-                await send(intake.system, topic.parts[0], tick, None, partition)
+                await send(consumer.system, topic.parts[0], tick, None, partition)
         except Exception as error:
-            intake.system.log.warning("%s: windows stay open for now: %s", group, quoted(error))
+            consumer.system.log.warning("%s: windows stay open for now: %s", group, quoted(error))
             await asyncio.sleep(10 * _IDLE)
 
 
-async def _pass_time(stages: list[Intake], stores: list[TimedStore], *, ticks: bool) -> list[int]:
+async def _pass_time(
+    stages: list[EventConsumer], stores: list[TimedStore], *, ticks: bool
+) -> list[int]:
     """Do the three steps if that closes something; return the partitions that need a tick."""
     group = stages[0].group
     clocks = {store: store.clocks[group] for store in stores}
@@ -418,31 +425,35 @@ async def _pass_time(stages: list[Intake], stores: list[TimedStore], *, ticks: b
     for clock in clocks.values():
         clock.earliest = None
     await asyncio.sleep(_IDLE)
-    if any(s.due(stages[-1], noted[s]) for s in stores if ticks or clocks[s].floor < noted[s]):
+    if any(s.due(stages[-1], noted[s]) for s in stores if ticks or clocks[s].watermark < noted[s]):
         for stage in stages:
             await _catch_up(stage)
         for store, clock in clocks.items():
-            clock.floor = max(clock.floor, min(noted[store], clock.earliest or noted[store]))
-    return sorted({each for s in stores if ticks for each in s.due(stages[-1], clocks[s].floor)})
+            clock.watermark = max(
+                clock.watermark, min(noted[store], clock.earliest or noted[store])
+            )
+    return sorted(
+        {each for s in stores if ticks for each in s.due(stages[-1], clocks[s].watermark)}
+    )
 
 
-async def _groups(intake: Intake) -> list[Group]:
-    """Describe the group in each topic of an intake. Kafka knows it only once it has partitions."""
-    names, group = intake.topic.topics, intake.system.topics.broker.group
+async def _groups(consumer: EventConsumer) -> list[Group]:
+    """Describe the group in each topic of a consumer. Kafka knows it once it has partitions."""
+    names, group = consumer.topic.topics, consumer.system.topics.broker.group
     while True:
-        found = [it for name in names if (it := await group(name, intake.group))]
+        found = [it for name in names if (it := await group(name, consumer.group))]
         if len(found) == len(names):
             return found
         await asyncio.sleep(_IDLE)
 
 
-async def _catch_up(intake: Intake) -> None:
-    """Wait until the group has acknowledged what is in the topics of an intake now."""
-    first = now = await _groups(intake)
+async def _catch_up(consumer: EventConsumer) -> None:
+    """Wait until the group has acknowledged what is in the topics of a consumer now."""
+    first = now = await _groups(consumer)
     while any(
         end - behind < first_end
         for before, group in zip(first, now, strict=True)
         for behind, end, first_end in zip(group.behind, group.ends, before.ends, strict=True)
     ):
         await asyncio.sleep(_IDLE / 4)
-        now = await _groups(intake)
+        now = await _groups(consumer)

@@ -218,7 +218,7 @@ class Member(Protocol):
         ...
 
     def count_attempt(self, batch: Batch, number: int) -> Output:
-        """Return the output that counts another try of the first message that is not acknowledged.
+        """Return the output that counts another attempt at the first unacknowledged message.
 
         Whoever gets the message after this member finds the count in `Batch.attempts`.
         """
@@ -400,7 +400,7 @@ class Broker(ABC):
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
     ) -> list[StoredDeadLetter]:
-        """List the messages that consumer groups and mailboxes have given up, the oldest first.
+        """List the dead letters of consumer groups and mailboxes, the oldest first.
 
         Args:
             topic: Name of a topic or of a `RedisMailbox`; None for all.
@@ -409,7 +409,7 @@ class Broker(ABC):
         raise NotImplementedError
 
     async def resend(self, dead_letter: StoredDeadLetter) -> bool:
-        """Move a dead letter to the end of its partition, for the group that gave it up alone.
+        """Move a dead letter to the end of its partition, for its own group alone.
 
         It has its old id, and all its attempts again. It need not be decodable in this process.
 

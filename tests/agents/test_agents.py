@@ -161,7 +161,7 @@ async def started(_system: ActorSystem) -> Any:
 
 
 @pytest.mark.parametrize("start", [spawned, in_a_pool, started])
-async def test_an_agent_whose_task_failed_goes_on_with_its_state(
+async def test_an_agent_whose_task_failed_continues_with_its_state(
     system: ActorSystem, start: Callable[[ActorSystem], Awaitable[Any]]
 ) -> None:
     agent = await start(system)
@@ -320,12 +320,12 @@ def test_tasks_for_actors_that_were_there_before_belong_to_the_tree(world: World
     assert {event.parent_task_id for event in found} == {"it"}
 
 
-class Errand:
+class Job:
     """Has nothing to do with any task."""
 
 
 class Friend(AgentActor[str, str]):
-    """Does tasks, and errands in tasks of asyncio."""
+    """Does tasks, and jobs in tasks of asyncio."""
 
     def __init__(self, other: ActorRef[Assignment[str, str]]) -> None:
         self.other = other
@@ -333,13 +333,13 @@ class Friend(AgentActor[str, str]):
     async def execute(self, input: str) -> str:
         return input
 
-    @handler(Errand)
-    async def run_errand(self, _errand: Errand) -> str:
+    @handler(Job)
+    async def run_job(self, _job: Job) -> str:
         return (await asyncio.create_task(self.other.ask(Task("b")))).output
 
 
 class Asker(AgentActor[str, str]):
-    """Has a friend do a task, and then an errand of somebody else's."""
+    """Has a friend do a task, and then a job of somebody else's."""
 
     def __init__(self, friend: ActorRef[Any], somebody: Callable[[], Awaitable[Any]]) -> None:
         self.friend = friend
@@ -359,7 +359,7 @@ def test_what_an_agent_does_after_a_task_does_not_belong_to_the_task(world: Worl
 
         async def somebody() -> None:
             await asked.wait()
-            assert await friend.ask(Errand()) == "B"
+            assert await friend.ask(Job()) == "B"
             done.set()
 
         async def wait() -> None:
@@ -871,7 +871,7 @@ def test_nothing_is_told_of_a_task_after_its_end(world: World) -> None:
     assert log == ["late"]
 
 
-async def test_an_agent_tries_again_and_not_for_ever(system: ActorSystem) -> None:
+async def test_an_agent_retries_and_not_for_ever(system: ActorSystem) -> None:
     class Stubborn(AgentActor[str, str]):
         retries = exponential(1) & recurs(2)
         time_limit = 10.0

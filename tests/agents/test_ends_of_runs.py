@@ -147,7 +147,7 @@ def test_a_run_that_no_loop_can_begin_was_wanted_all_the_same() -> None:
     assert said == []
 
 
-class Hurried(AgentActor[ActorRef[Assignment[float, float]], None]):
+class Hasty(AgentActor[ActorRef[Assignment[float, float]], None]):
     """Asks another, and does not wait for the answer."""
 
     async def execute(self, input: ActorRef[Assignment[float, float]]) -> None:
@@ -155,11 +155,11 @@ class Hurried(AgentActor[ActorRef[Assignment[float, float]], None]):
             await input.ask(Task(10.0), timeout=1)
 
 
-async def test_a_run_does_not_wait_for_the_end_of_a_task_that_goes_on_without_it(
+async def test_a_run_does_not_wait_for_the_end_of_a_task_that_continues_without_it(
     system: ActorSystem,
 ) -> None:
     slow = await system.spawn(Slow, "slow")
-    run = AgentSystem(system).run(Hurried, slow, "it")
+    run = AgentSystem(system).run(Hasty, slow, "it")
     seen = [(event.agent_path, event.type) async for event in run]
     assert seen == [
         ("/it", "task_started"),

@@ -163,12 +163,12 @@ async def test_a_cancellation_in_pydantic_ai_cancels_the_task_and_its_subtasks(
     async def delegate(ctx: Any) -> None:
         await ctx.deps.context.ask(Endless, Endless.message_of("work"))
 
-    async def give_up(ctx: Any) -> None:
+    async def abort(ctx: Any) -> None:
         await begun.wait()
         ctx.cancel()
 
     class Boss(PydanticAgent[str, Ticket]):
-        agent = with_tools(delegate, give_up)
+        agent = with_tools(delegate, abort)
 
         @override
         async def execute(self, input: str, /) -> Ticket:

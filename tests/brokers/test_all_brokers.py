@@ -26,7 +26,7 @@ from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisM
 from effactor.schedules import spaced
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Output
-from effactor_interpreters.brokers.kafka.reader import Reader
+from effactor_interpreters.brokers.kafka.reader import TopicReader
 from effactor_interpreters.brokers.redis.inbox import ProcessInbox
 
 if TYPE_CHECKING:
@@ -272,9 +272,9 @@ def test_a_message_that_fails_each_time_is_kept_and_sent_again_to_its_group_alon
         reason = rf"{shop.name}/\d/\d+ failed 3 times, the last time with ZeroDivisionError\(\)"
         assert re.fullmatch(reason, logged.reason)
 
-        while len(letters := await tool.dead_letters(shop.name)) < 2:  # noqa: ASYNC110
+        while len(dead_letters := await tool.dead_letters(shop.name)) < 2:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
-        two, three = letters
+        two, three = dead_letters
         assert (two.topic, two.group, two.key) == (shop.name, shop.group().group, "a")
         assert (two.id, two.reason) == (shop.contexts[1].id, logged.reason)
         assert two in await tool.dead_letters()
@@ -300,17 +300,17 @@ def test_a_message_of_an_unknown_type_is_kept_and_stays_if_its_group_is_gone(run
         await shop.handled(1)
         await system.shutdown()
         await shop.is_left(tool)
-        (letter,) = await tool.dead_letters(shop.name)
-        assert letter.message == Refund(7) or letter.message.data == b'{"number":7}'
-        await tool.remove_group(shop.name, letter.group)
+        (dead_letter,) = await tool.dead_letters(shop.name)
+        assert dead_letter.message == Refund(7) or dead_letter.message.data == b'{"number":7}'
+        await tool.remove_group(shop.name, dead_letter.group)
         with pytest.raises(LookupError, match="has no group"):
-            await tool.resend(letter)
-        assert await tool.dead_letters(shop.name) == [letter]
+            await tool.resend(dead_letter)
+        assert await tool.dead_letters(shop.name) == [dead_letter]
 
     run(scenario)
 
 
-def test_other_members_go_on_while_a_message_fails(run: Any) -> None:
+def test_other_members_continue_while_a_message_fails(run: Any) -> None:
     async def work(order: Order, _: object) -> None:
         if order.number == 2:
             raise ZeroDivisionError
@@ -343,8 +343,10 @@ def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: An
             await shop.is_left(broker)
             ref = await system.spawn(shop.clerk(work))
         await shop.handled(2)
-        (letter,) = system.dead_letters
-        assert re.fullmatch(r"3 members of \S+ received \S+, and none of them .*", letter.reason)
+        (dead_letter,) = system.dead_letters
+        assert re.fullmatch(
+            r"3 members of \S+ received \S+, and none of them .*", dead_letter.reason
+        )
         assert shop.numbers("begins") == {"a": [1, 2, 2, 2, 3]}
 
     run(scenario)
@@ -495,7 +497,7 @@ def test_the_new_owner_of_a_partition_has_received_a_changelog_that_lags(
 
     lag = [0.0]
     lags(ProcessInbox, "receive")
-    lags(Reader, "_deliver")
+    lags(TopicReader, "_deliver")
 
     async def scenario(shop: Shop) -> None:
         totals, heard = topic(f"{shop.name}-totals", int, compact=True), Changelog()

@@ -139,7 +139,7 @@ def test_a_message_that_takes_too_long_in_each_loop_is_a_dead_letter_at_last(run
         await asyncio.sleep(300)
         await system.shutdown()
         await asyncio.gather(*tasks)
-        return seen, [letter.message.number for letter in system.dead_letters]
+        return seen, [dead_letter.message.number for dead_letter in system.dead_letters]
 
     seen, dead = run(scenario)
     assert (seen.count(2), seen[-1], dead) == (3, 3, [2])
@@ -202,7 +202,7 @@ def test_a_full_mailbox_is_no_failed_try(run: Any) -> None:
     assert ended(log)["a"] == [1]
 
 
-def test_a_member_goes_on_after_its_broker_has_failed(
+def test_a_member_continues_after_its_broker_has_failed(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     log: list[Any] = []
@@ -232,9 +232,11 @@ def test_a_full_partition_loses_its_oldest_message_if_that_is_chosen(world: Worl
             async with system.messages(billing):
                 pass
             await send(system, 1, 2, 3, customers="a")
-            letters = [(letter.target, letter.message) for letter in system.dead_letters]
+            dead_letters = [
+                (dead_letter.target, dead_letter.message) for dead_letter in system.dead_letters
+            ]
             received = aiter(system.messages(billing))
-            return letters, [(await anext(received)).number for _ in range(2)]
+            return dead_letters, [(await anext(received)).number for _ in range(2)]
 
     assert world.run(body) == ([("orders", Order("a", 1))], [2, 3])
 
@@ -249,7 +251,7 @@ def test_any_lost_message_is_a_dead_letter_even_a_zero(world: World) -> None:
             system.messages(numbers)
             for number in range(2):
                 await system.publish(topic("numbers", int), number)
-            return [letter.message for letter in system.dead_letters]
+            return [dead_letter.message for dead_letter in system.dead_letters]
 
     assert world.run(body) == [0]
 
@@ -303,7 +305,7 @@ def test_a_message_that_cannot_be_decoded_follows_the_rule(
             task = asyncio.create_task(system.shutdown())
             seen = [message async for message in received]
             await task
-            return seen, [letter.target for letter in system.dead_letters]
+            return seen, [dead_letter.target for dead_letter in system.dead_letters]
 
     where = "orders" if group is None else "orders as old"
     assert world.run(body) == (

@@ -154,16 +154,16 @@ def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(
         assert 80 < times[-1] - times[0] < 85
 
         tool = await operator(shop)
-        (letter,) = await tool.dead_letters("jobs")
-        assert (letter.topic, letter.message) == ("jobs", Encoded("str", b'"bad"'))
-        assert letter.id in letter.reason
+        (dead_letter,) = await tool.dead_letters("jobs")
+        assert (dead_letter.topic, dead_letter.message) == ("jobs", Encoded("str", b'"bad"'))
+        assert dead_letter.id in dead_letter.reason
         assert await tool.dead_letters("other") == await tool.dead_letters(group="others") == []
         shop.fails = lambda _: False
-        assert [await tool.resend(letter), await tool.resend(letter)] == [True, False]
+        assert [await tool.resend(dead_letter), await tool.resend(dead_letter)] == [True, False]
         await send("end")
         await asyncio.sleep(1)
         assert (shop.handled[2:], await tool.dead_letters()) == (["bad", "end"], [])
-        assert shop.ids[-2:-1] in ([], [letter.id])
+        assert shop.ids[-2:-1] in ([], [dead_letter.id])
         if kind != "mailbox":
             assert [await anext(others) for _ in range(4)] == ["first", "bad", "last", "end"]
 
@@ -201,7 +201,7 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
 @pytest.mark.parametrize(
     ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
 )
-def test_the_next_process_goes_on_counting_the_attempts(run: Any, broker: str, kind: str) -> None:
+def test_the_next_process_keeps_counting_the_attempts(run: Any, broker: str, kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda job: job == "bad"
         send, stop = await shop.start(kind, max_attempts=5, pause=spaced(2))
@@ -220,7 +220,7 @@ def test_the_next_process_goes_on_counting_the_attempts(run: Any, broker: str, k
 
 
 @pytest.mark.parametrize("kind", ["actor", "agent", "mailbox"])
-def test_the_schedule_sees_the_error_and_may_give_up(run: Any, kind: str) -> None:
+def test_the_schedule_sees_the_error_and_may_end_the_attempts(run: Any, kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda _: True
         send, _ = await shop.start(kind, max_attempts=3, pause=spaced(1).while_(is_worth_it))
@@ -260,10 +260,13 @@ def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
         await asyncio.sleep(1)
         await stop()
         tool = await operator(shop)
-        (letter,) = await tool.dead_letters()
-        assert (letter.key, letter.message[:2]) == (key, ("new:Refunded", b'{"order":"7"}'))
+        (dead_letter,) = await tool.dead_letters()
+        assert (dead_letter.key, dead_letter.message[:2]) == (
+            key,
+            ("new:Refunded", b'{"order":"7"}'),
+        )
         await shop.start(kind, Paid | Refunded)
-        await tool.resend(letter)
+        await tool.resend(dead_letter)
         await asyncio.sleep(1)
         assert shop.handled == [Refunded("7")]
 
@@ -287,8 +290,8 @@ def test_a_malformed_entry_is_a_dead_letter(run: Any, broker: str, kind: str, fi
         await tool.session.call(("XADD", f"{tool.session.prefix}topic:jobs:0", "*", *fields))
         await send("after")
         await asyncio.sleep(1)
-        (letter,) = await tool.dead_letters()
-        assert ("malformed" in letter.reason, shop.handled) == (True, ["after"])
+        (dead_letter,) = await tool.dead_letters()
+        assert ("malformed" in dead_letter.reason, shop.handled) == (True, ["after"])
         ((entry,),) = await tool.session.call(
             ("XRANGE", f"{tool.session.prefix}dead-letters", "-", "+")
         )
@@ -313,11 +316,13 @@ def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> Non
             await system.publish(topic("jobs", object), job)
         await task
         await asyncio.sleep(1)
-        letters = await tool.dead_letters()
-        assert [int(letter.message.data[1:-1]) for letter in letters] == [*range(105)]
+        dead_letters = await tool.dead_letters()
+        assert [int(dead_letter.message.data[1:-1]) for dead_letter in dead_letters] == [
+            *range(105)
+        ]
         with pytest.raises(LookupError, match="has no group"):
-            await tool.resend(letters[0])
-        assert await tool.dead_letters() == letters
+            await tool.resend(dead_letters[0])
+        assert await tool.dead_letters() == dead_letters
 
     run(broker, scenario)
 

@@ -195,9 +195,9 @@ async def test_publish_returns_when_kafka_has_the_record_where_java_would_put_it
         await system.publish(orders, Order("a", 1), key=key)
     await system.publish(orders, Order("a", 1), key=21)
     await broker.publish(orders, Order("a", 1), "chosen", None, 6)
-    places = {(key.encode(), (hashed & 0x7FFFFFFF) % 7) for key, hashed in hashes.items()}
+    partitions = {(key.encode(), (hashed & 0x7FFFFFFF) % 7) for key, hashed in hashes.items()}
     records = await at.read(at.name)
-    assert {(it.key(), it.partition()) for it in records} == places | {(b"chosen", 6)}
+    assert {(it.key(), it.partition()) for it in records} == partitions | {(b"chosen", 6)}
     assert [json.loads(it.value()) for it in records] == [{"customer": "a", "amount": 1}] * 5
     plain = (("effactor-type", f"{__name__}:Order".encode()),)
     headers = Counter(tuple(it.headers()) for it in records)
@@ -269,7 +269,7 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
         b"%d" % n for n in range(1, 6)
     ]
     assert (totals["a"], len(seen) > 5) == (5, not is_stored)
-    assert "goes on from its last commit" in lines(caplog)[0]
+    assert "resumes from its last commit" in lines(caplog)[0]
     await app.stop()
     await at.start((restored := counting(at, broker, seen))[0])  # the broker is used again
     assert dict(restored[1]) == {"a": 5}
@@ -279,7 +279,7 @@ async def test_tables_outputs_and_offsets_count_once_although_a_commit_fails(
 async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
     at: Kafka, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    session: Any = vars(consumer_group)["_Session"]
+    session: Any = vars(consumer_group)["_ConsumerSession"]
     transact, is_back, is_away = session._transact, threading.Event(), threading.Event()
 
     def late(*arguments: Any) -> None:
@@ -340,12 +340,12 @@ async def test_a_worker_gets_the_same_partitions_of_equal_topics(at: Kafka) -> N
 
         await at.start(app)
     held: list[tuple[str, list[Any]]] = []  # of each consumer: a worker has one for each topic
-    while [len(places) for _, places in held] != [1] * 8:
+    while [len(partitions) for _, partitions in held] != [1] * 8:
         await asyncio.sleep(0.05)
         with suppress(kafka.KafkaException):  # nobody has joined yet
             group = await at.ask("describe_consumer_groups", [f"{at.name}-reads"])
             held = [(it.client_id, it.assignment.topic_partitions) for it in group.members]
-    assert len({(worker, place.partition) for worker, (place,) in held}) == 2
+    assert len({(worker, assigned.partition) for worker, (assigned,) in held}) == 2
 
 
 @live
@@ -409,11 +409,11 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
     at.write_with_header_name(order("after"), b"caf\xe9")
     system = await at.system(broker := at.broker())
     assert await take(system.messages(Subscription(at.orders, at.name)), 1) == [Order("after", 1)]
-    letters = await at.read(f"{at.name}.dead-letters", 3)
-    assert [it.value() for it in letters] == [b"{", b"null", large]
-    headers = dict(letters[0].headers())
-    assert headers["effactor-letter-id"] == f"{at.name}/0/0".encode()
-    assert (headers["effactor-letter-key"], headers["effactor-type"]) == (b"\xff", b"\xff")
+    dead_letters = await at.read(f"{at.name}.dead-letters", 3)
+    assert [it.value() for it in dead_letters] == [b"{", b"null", large]
+    headers = dict(dead_letters[0].headers())
+    assert headers["effactor-dead-letter-id"] == f"{at.name}/0/0".encode()
+    assert (headers["effactor-dead-letter-key"], headers["effactor-type"]) == (b"\xff", b"\xff")
     assert lines(caplog)[0].startswith(f"{at.name}/0/3 is read without its headers")
     assert await broker.resend((await broker.dead_letters(at.name))[-1])
     again = (await at.read(at.name, 5))[-1]
@@ -421,7 +421,7 @@ async def test_an_undecodable_record_goes_to_the_dead_letters_as_it_was(
 
 
 @live
-async def test_a_dead_letter_that_is_too_large_names_the_place_of_its_record(at: Kafka) -> None:
+async def test_a_dead_letter_that_is_too_large_names_the_position_of_its_record(at: Kafka) -> None:
     await at.create(at.name)
     await at.create(f"{at.name}.dead-letters", config={"max.message.bytes": "5000"})
     at.write(b"x" * 5000, order("after"))
@@ -433,10 +433,10 @@ async def test_a_dead_letter_that_is_too_large_names_the_place_of_its_record(at:
 
     reading = asyncio.create_task(read())
     await at.read(f"{at.name}.dead-letters", 1)
-    (letter,) = await broker.dead_letters(at.name)
-    assert letter.reason.startswith(f"the record is only at {at.name}/0/0")
-    with pytest.raises(LookupError, match="only names its place"):
-        await broker.resend(letter)
+    (dead_letter,) = await broker.dead_letters(at.name)
+    assert dead_letter.reason.startswith(f"the record is only at {at.name}/0/0")
+    with pytest.raises(LookupError, match="only names its position"):
+        await broker.resend(dead_letter)
     await system.shutdown()
     await reading
 
@@ -638,8 +638,8 @@ async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> 
     assert (await run("lag", at.name))[1:] == [[*row, "0", "0", "1"]]
     await system.shutdown()
     await waiting
-    (letter,) = await run("dead-letters", "resend", at.name)
-    assert (letter[1:3], letter[-1]) == ([f"{at.name}/0/0", row[1]], "odd")
+    (dead_letter,) = await run("dead-letters", "resend", at.name)
+    assert (dead_letter[1:3], dead_letter[-1]) == ([f"{at.name}/0/0", row[1]], "odd")
     assert (await run("groups", at.name))[1][:4] == [*row, "0", "1"]
 
 
@@ -661,7 +661,7 @@ async def test_two_apps_share_a_broker_and_see_the_same_table(at: Kafka) -> None
 
 @pytest.mark.parametrize(("records", "size"), [(40_000, 1), (120, 500_000)])
 @live
-async def test_a_stuck_partition_is_paused_and_the_other_goes_on(
+async def test_a_stuck_partition_is_paused_and_the_other_continues(
     at: Kafka, monkeypatch: pytest.MonkeyPatch, records: int, size: int
 ) -> None:
     monkeypatch.setattr(consumer_group, "_BYTES", 2**21)
@@ -822,8 +822,8 @@ async def test_a_record_that_is_too_large_fails_alone(at: Kafka) -> None:
 
     await at.start(app)
     assert [len(it.value()) for it in await at.read(small, 51)] == [1, *[1000] * 50]
-    (letter,) = await broker.dead_letters(at.name)
-    assert (letter.message.data, "max.message.bytes" in letter.reason) == (b"5000", True)
+    (dead_letter,) = await broker.dead_letters(at.name)
+    assert (dead_letter.message.data, "max.message.bytes" in dead_letter.reason) == (b"5000", True)
 
 
 @pytest.mark.parametrize("knows", [True, False], ids=["foreseen", "refused"])
@@ -832,12 +832,12 @@ async def test_an_output_that_the_server_refuses_fails_alone(
     at: Kafka, monkeypatch: pytest.MonkeyPatch, knows: bool
 ) -> None:
     if not knows:  # as without the right to read the settings of the topic
-        real: Any = cluster.Known
+        real: Any = cluster.TopicMetadata
 
         def unaware(*values: object) -> Any:
             return real(*values)._replace(is_compact=False)
 
-        monkeypatch.setattr(cluster, "Known", unaware)
+        monkeypatch.setattr(cluster, "TopicMetadata", unaware)
     await at.create(at.name)
     await at.create(f"{at.name}-out", config={"cleanup.policy": "compact"})
     at.write(b"1", b"2", b"3")

@@ -118,8 +118,11 @@ def test_a_full_partition_loses_its_oldest_message(redis_server: RedisServer) ->
             begun = await take(begins, 1)
             for number in (2, 3, 4, 5):
                 await system.publish(orders, Order(number))
-            letters = [orders.codec.decode(letter.message).number for letter in system.dead_letters]
-            return letters, begun + await take(begins, 2), await take(waits, 2)
+            dead_letters = [
+                orders.codec.decode(dead_letter.message).number
+                for dead_letter in system.dead_letters
+            ]
+            return dead_letters, begun + await take(begins, 2), await take(waits, 2)
 
     assert run(main()) == ([1, 2, 3], [1, 4, 5], [4, 5])
 
@@ -199,7 +202,7 @@ def test_no_output_of_an_agent_is_lost_in_silence(
                     await numbers.send(value=number)
                     await asyncio.sleep(60)
                 behind = {each.topic: sum(each.behind) for each in await broker.groups()}
-                return behind, [letter.target for letter in slow.dead_letters]
+                return behind, [dead_letter.target for dead_letter in slow.dead_letters]
 
     behind, lost = run(main())
     if partitions == 1:
@@ -265,7 +268,7 @@ def test_after_a_loss_it_connects_again_and_has_what_was_accepted(
     ]
 
 
-def test_with_another_server_that_knows_nothing_it_goes_on() -> None:
+def test_with_another_server_that_knows_nothing_it_continues() -> None:
     async def main() -> Any:
         model = RedisModel()
         model.ahead = 1000  # the clock of the other server is behind
@@ -502,11 +505,11 @@ def test_wrong_credentials_are_named_and_none_are_shown(
     start_redis: Callable[..., RedisServer], caplog: pytest.LogCaptureFixture
 ) -> None:
     server = start_redis("--requirepass", "open-sesame")
-    place = f"127.0.0.1:{server.port}"
+    address = f"127.0.0.1:{server.port}"
     shown: list[str] = []
 
     async def main(credentials: str) -> None:
-        broker = RedisBroker(f"redis://{credentials}{place}")
+        broker = RedisBroker(f"redis://{credentials}{address}")
         shown.append(repr(broker))
         async with ActorSystem("shop", broker=broker) as system:
             await system.publish(orders, Order(1))
@@ -516,7 +519,7 @@ def test_wrong_credentials_are_named_and_none_are_shown(
         for credentials in ("", ":sesame@", "ali:sesame@"):
             with pytest.raises(PermissionError) as caught:
                 asyncio.run(main(credentials))
-            assert f"Redis at {place}: the user or the password in the URL is wrong" in str(
+            assert f"Redis at {address}: the user or the password in the URL is wrong" in str(
                 caught.value
             )
             shown.append(str(caught.value))

@@ -122,7 +122,7 @@ def test_a_batch_has_a_limit_in_bytes(brokers: Brokers) -> None:
     assert run(main()) == [4, 1, 1]
 
 
-def test_a_crash_counts_as_a_try_of_the_first_message_alone_and_leaves_nothing(
+def test_a_crash_counts_as_an_attempt_of_the_first_message_alone_and_leaves_nothing(
     brokers: Brokers,
 ) -> None:
     async def main() -> Any:
@@ -224,8 +224,8 @@ def test_a_malformed_dead_letter_hides_no_others_and_can_be_dropped(brokers: Bro
     async def main() -> Any:
         async with ActorSystem(broker=(broker := brokers())):
             await broker.session.call(("XADD", f"{brokers.prefix}dead-letters", "*", "a", "b"))
-            (letter,) = await broker.dead_letters()
-            return letter.reason, await broker.drop(letter), await broker.dead_letters()
+            (dead_letter,) = await broker.dead_letters()
+            return dead_letter.reason, await broker.drop(dead_letter), await broker.dead_letters()
 
     assert run(main()) == ("its entry is malformed", True, [])
 

@@ -120,7 +120,7 @@ def test_a_server_with_another_clock_that_takes_over_ends_no_lease() -> None:
         model.ahead += 8
         model.start()
         await asyncio.sleep(0.5)
-        assert first.member.acknowledge(batch, 1)  # it goes on with the second message
+        assert first.member.acknowledge(batch, 1)  # it continues with the second message
         await asyncio.sleep(3)
         second.member.take()
         await asyncio.sleep(1)

@@ -429,7 +429,7 @@ def test_a_blocked_event_loop_is_no_silent_connection(caplog: pytest.LogCaptureF
     assert not caplog.records
 
 
-def test_a_message_that_takes_longer_than_a_sign_of_life_gets_its_time() -> None:
+def test_a_message_that_takes_longer_than_a_heartbeat_gets_its_time() -> None:
     async def main() -> None:
         line = Line()
         new_client = line.new_client
@@ -558,8 +558,8 @@ def test_a_full_server_takes_outputs_and_dead_letters(start_redis: Start) -> Non
             server.do("CONFIG", "SET", "maxmemory", 1)
             may_begin.set()
             seen = await take(grouped, 2)
-            (letter,) = await broker.dead_letters()
-            return seen, await broker.drop(letter)
+            (dead_letter,) = await broker.dead_letters()
+            return seen, await broker.drop(dead_letter)
 
     assert run(main()) == ([6, 3], True)
 

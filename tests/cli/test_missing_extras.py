@@ -22,7 +22,7 @@ NEEDS = {
     "cronsim": ("cron", 'App("a").crontab("* * * * *")(nothing)'),
     "hypothesis": ("testing", "import effactor.testing"),
     "lupa": ("testing", "RedisModel()"),
-    "cloudpickle": ("processes", "import effactor_interpreters.hosts.link"),
+    "cloudpickle": ("processes", "import effactor_interpreters.hosts.pickling"),
     "temporalio": ("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
     "asyncpg": ("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
 }
@@ -122,7 +122,10 @@ def commands(group: object = None, path: str = "") -> list[str]:
 def hide(monkeypatch: pytest.MonkeyPatch, package: str) -> None:
     for name in {package, *(it for it in sys.modules if it.startswith(f"{package}."))}:
         monkeypatch.setitem(sys.modules, name, None)
-    for name in ("effactor.testing", "effactor_interpreters.hosts.link"):  # they check on import
+    for name in (
+        "effactor.testing",
+        "effactor_interpreters.hosts.pickling",
+    ):  # they check on import
         monkeypatch.delitem(sys.modules, name, raising=False)
 
 

@@ -76,7 +76,7 @@ def test_faults_of_messages_act_at_home_only() -> None:
         ref = await sim.system.spawn(Counter, "a", dispatcher="process")
         await ref.tell(Add(1))
         await asyncio.sleep(100)
-        assert not any("was lost" in letter.reason for letter in sim.system.dead_letters)
+        assert not any("was lost" in dead_letter.reason for dead_letter in sim.system.dead_letters)
         totals.add((await sim.system.save_state())["/a"])
 
     assert explore(scenario, schedules=scaled(60), faults=Faults(budget=1, drop=True)).ok
@@ -115,7 +115,9 @@ def test_a_dry_run_lists_the_spawn_and_starts_no_host() -> None:
     assert "spawn" in str(dry_run(free_spawn(Counter, "a", dispatcher="process")))
 
 
-def test_a_host_that_ends_during_a_restart_costs_no_mail(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_host_that_ends_during_a_restart_costs_no_messages(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     class Slow(Counter):
         def on_restart(self, error: BaseException) -> None:
             self.total = 10

@@ -222,7 +222,7 @@ async def test_stop_now_interrupts_the_handler_before_on_stopped(system: ActorSy
 
 
 @on_hosts
-async def test_stop_self_handles_the_mail_that_waits_at_home(system: ActorSystem) -> None:
+async def test_stop_self_handles_the_messages_that_wait_at_home(system: ActorSystem) -> None:
     ref, lines = await placed(system, Hooked, mailbox=MemoryMailbox(5))
     ref.tell_nowait(Do(lambda actor: actor.stop_self()))
     ref.tell_nowait(Add(7))
@@ -231,7 +231,7 @@ async def test_stop_self_handles_the_mail_that_waits_at_home(system: ActorSystem
 
 
 @on_hosts
-async def test_mail_behind_stop_self_gets_actor_stopped(system: ActorSystem) -> None:
+async def test_a_message_behind_stop_self_gets_actor_stopped(system: ActorSystem) -> None:
     ref, lines = await placed(system, Hooked, mailbox=MemoryMailbox(5))
 
     async def stop(actor: Any) -> None:
@@ -368,7 +368,7 @@ def test_an_agent_has_the_same_events_as_at_home(engine: Any, chief: Any, helper
 
 
 @on_hosts
-async def test_a_placed_agent_has_its_card_and_goes_on_after_a_failed_task(
+async def test_a_placed_agent_has_its_card_and_continues_after_a_failed_task(
     system: ActorSystem,
 ) -> None:
     ref = await system.spawn(FarShout)
@@ -395,7 +395,7 @@ async def test_what_cannot_travel_fails_only_its_message(system: ActorSystem) ->
     with pytest.raises(TypeError, match="cannot be rebuilt"):
         await ref.ask(Do(lambda _: Broken()))
     assert await ref.ask(Add(1)) == 2
-    assert ["cannot be sent" in letter.reason for letter in system.dead_letters] == [True]
+    assert ["cannot be sent" in dead_letter.reason for dead_letter in system.dead_letters] == [True]
 
 
 class Locks(Counter):
@@ -462,7 +462,7 @@ async def test_options_of_a_class_that_a_lambda_hides_are_an_error(system: Actor
 
 
 @on_hosts
-async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_mail(
+async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_messages(
     system: ActorSystem,
 ) -> None:
     ref, lines = await placed(system, Hooked)

@@ -129,7 +129,7 @@ def test_whoever_leaves_a_loop_leaves_its_group(world: World) -> None:
     assert world.run(body) == ([1, 1], [1, 1], [0, 0])
 
 
-def test_agents_stop_though_other_sources_go_on(world: World) -> None:
+def test_agents_stop_though_other_sources_continue(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, got, clock = App("beats"), list[Any](), asyncio.get_running_loop().time
 

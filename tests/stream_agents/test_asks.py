@@ -400,7 +400,7 @@ def test_an_ask_ends_though_the_broker_has_not_taken_it(world: World) -> None:
 
 @pytest.mark.parametrize("slow", [False, True])
 def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: bool) -> None:
-    """The agent goes on, also after one that says why there is no reply."""
+    """The agent continues, also after one that says why there is no reply."""
 
     async def body(_: ActorSystem) -> Any:
         app = App("sums")
@@ -415,14 +415,16 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 await app.connected().system.public.publish(add.topic.parts[0], envelope)
             result = await add.ask(Add(1, 1))
             await asyncio.sleep(2)
-            return result, [str(letter) for letter in app.connected().system.dead_letters]
+            return result, [str(dead_letter) for dead_letter in app.connected().system.dead_letters]
 
-    result, letters = world.run(body)
+    result, dead_letters = world.run(body)
     assert result == 2
-    assert len(letters) == 3
-    for letter, reply in zip(letters, ("value=2", "ValueError(-1)", "sent no reply"), strict=True):
-        assert "topic 'no topic'" in letter
-        assert reply in letter
+    assert len(dead_letters) == 3
+    for dead_letter, reply in zip(
+        dead_letters, ("value=2", "ValueError(-1)", "sent no reply"), strict=True
+    ):
+        assert "topic 'no topic'" in dead_letter
+        assert reply in dead_letter
 
 
 def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) -> None:

@@ -72,7 +72,7 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
             for value in (1, 2, 3):
                 await flaky.cast(value)
             await until(lambda: 3 in got)
-            return got, [letter.message for letter in app.connected().system.dead_letters]
+            return got, [dead_letter.message for dead_letter in app.connected().system.dead_letters]
 
     assert world.run(body) == ([1, 2, 2, 2, 2, 2, 3], [2])
 
@@ -103,7 +103,11 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
             with pytest.raises(ZeroDivisionError):
                 await divides.ask(0)
             assert await divides.ask(6) == 2
-            return attempts, got, [letter.message for letter in app.connected().system.dead_letters]
+            return (
+                attempts,
+                got,
+                [dead_letter.message for dead_letter in app.connected().system.dead_letters],
+            )
 
     assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0])
 
@@ -244,9 +248,9 @@ def test_a_slow_event_goes_to_another_worker_and_fast_ones_do_not(world: World) 
     assert len(set(got[2:])) == 1
 
 
-def test_an_event_that_kills_its_workers_is_given_up(world: World) -> None:
+def test_an_event_that_kills_its_workers_is_dead_lettered(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
-        broker, got, letters = MemoryBroker(), list[int](), list[Any]()
+        broker, got, dead_letters = MemoryBroker(), list[int](), list[Any]()
         for number in range(5):
             app = App("bank", broker=broker)
 
@@ -264,9 +268,11 @@ def test_an_event_that_kills_its_workers_is_given_up(world: World) -> None:
             while len(got) <= number:  # noqa: ASYNC110 - it is the app that changes it
                 await asyncio.sleep(0.1)
             await asyncio.sleep(0.1)
-            letters = [letter.message for letter in app.connected().system.dead_letters]
+            dead_letters = [
+                dead_letter.message for dead_letter in app.connected().system.dead_letters
+            ]
             await app.stop(timeout=0)
-        return got, letters
+        return got, dead_letters
 
     assert world.run(body) == ([0, 1, 2, 3, 4], [1])
 
@@ -307,7 +313,7 @@ def test_an_app_says_how_long_an_event_may_take(
         assert "an event took 250 s, but other workers receive it again after 200 s" in caplog.text
 
 
-def test_an_event_that_takes_longer_than_its_lease_is_given_up(world: World) -> None:
+def test_an_event_that_takes_longer_than_its_lease_is_dead_lettered(world: World) -> None:
     """Otherwise two workers would hand it to each other forever, and nothing behind it came."""
 
     async def body(_: ActorSystem) -> Any:
@@ -328,12 +334,12 @@ def test_an_event_that_takes_longer_than_its_lease_is_given_up(world: World) -> 
             for seconds in (100, 100, 1):
                 await first.agents["books"].cast(seconds)
             await asyncio.sleep(1000)
-            letters = [
-                letter.message
+            dead_letters = [
+                dead_letter.message
                 for app in (first, second)
-                for letter in app.connected().system.dead_letters
+                for dead_letter in app.connected().system.dead_letters
             ]
-        return got, letters
+        return got, dead_letters
 
     assert world.run(body) == ([100] * 10 + [1], [100, 100])
 
@@ -460,7 +466,7 @@ def test_events_are_grouped_by_the_name_of_a_field(world: World, event: Any) -> 
     assert world.run(body) == "a"
 
 
-def test_an_agent_goes_on_with_what_comes_through_another_topic(world: World) -> None:
+def test_an_agent_continues_with_what_comes_through_another_topic(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, attempts = App("bank"), list[int]()
         other, third = app.topic("other"), app.topic("third")
@@ -643,10 +649,10 @@ def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:
             @app.agent(app.topic("transfers", value_type=Transfer, partitions=2), name="books")
             async def books(stream: StreamT[Transfer]) -> None:
                 async for transfer in stream:
-                    place = transfer.account, transfer.amount
-                    if place in failing:
-                        failing.remove(place)
-                        raise ValueError(place)
+                    failure = transfer.account, transfer.amount
+                    if failure in failing:
+                        failing.remove(failure)
+                        raise ValueError(failure)
                     await asyncio.sleep(0)
                     if transfer.amount not in got[transfer.account]:  # at least once
                         got[transfer.account].append(transfer.amount)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 class Seat(Record):
     row: int
-    letter: str
+    character: str
 
 
 class Car(pydantic.BaseModel):

@@ -99,7 +99,7 @@ async def test_the_tasks_of_a_failed_try_cannot_send(world: World) -> None:
 
     @app.agent(name="splits")
     async def splits(stream: StreamT[int]) -> None:
-        await out.send(value=0)  # which is no part of a try
+        await out.send(value=0)  # which is no part of an attempt
         async for value in stream:
             tasks.append(asyncio.create_task(later(value)))
             if failures:

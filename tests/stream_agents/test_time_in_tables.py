@@ -126,10 +126,10 @@ def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_on
                 to = sender.topics[source % len(sender.topics)]
                 await to.send(value=views[-1], partition=source % 3)
             await asyncio.sleep(pause)
-        letters = await workers[0].app.connected().system.topics.broker.dead_letters()
+        dead_letters = await workers[0].app.connected().system.topics.broker.dead_letters()
         for each in (*workers, sender):
             await each.app.stop()
-        return letters
+        return dead_letters
 
     assert simulated(body) == []
     assert sorted(closed) == totals_of(views)
@@ -175,10 +175,10 @@ def test_the_clock_is_the_least_of_the_sources_that_send_and_waits_for_no_other(
             await asyncio.sleep(1)
         return seen, closed, [each.reason for each in await broker.dead_letters()]
 
-    seen, closed, letters = simulated(body)
+    seen, closed, dead_letters = simulated(body)
     assert seen == [0, 0, 0, 0, 1, 1]
     assert closed == [("a", 0, 2), ("a", 60, 51), ("a", 120, 1)]
-    assert letters == ["it is late: its windows have closed"]
+    assert dead_letters == ["it is late: its windows have closed"]
 
 
 def test_windows_close_while_sources_are_never_empty_and_send_to_other_partitions() -> None:
@@ -238,8 +238,10 @@ def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> N
             for second in (0.0, time, 1.0):
                 await count.cast(second)
             await asyncio.sleep(1)
-            (letter,) = await broker.dead_letters()
-            assert "the event's time" in letter.reason or "in seconds since" in letter.reason
+            (dead_letter,) = await broker.dead_letters()
+            assert (
+                "the event's time" in dead_letter.reason or "in seconds since" in dead_letter.reason
+            )
             return attempts, total["all"], list(views.windows("home").values())
 
     assert simulated(body) == ([0, time, 1], 2, [2])
@@ -443,8 +445,10 @@ def test_a_window_that_cannot_be_reported_costs_only_itself(asks: bool) -> None:
                 with suppress(MessageDropped):
                     await (count.ask if asks else count.cast)(view)
             await asyncio.sleep(10)
-            (letter,) = await broker.dead_letters()
-            assert "on_window_close('bad', 1970-01-01 00:00:00+00:00, 1) failed" in letter.reason
+            (dead_letter,) = await broker.dead_letters()
+            assert (
+                "on_window_close('bad', 1970-01-01 00:00:00+00:00, 1) failed" in dead_letter.reason
+            )
             return dict(totals), closed.count("bad")
 
     assert simulated(body) == ({"a": 2, "b": 1}, 3)

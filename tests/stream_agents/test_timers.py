@@ -147,6 +147,6 @@ def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
         workers[paused].send_signal(signal.SIGSTOP)
         leader(but=paused)
         workers[paused].send_signal(signal.SIGCONT)
-        killed = leader()  # which never returns if both go on
+        killed = leader()  # which never returns if both continue
         workers[killed].kill()
         leader(but=killed)

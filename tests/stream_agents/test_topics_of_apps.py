@@ -72,7 +72,7 @@ class Worker:
         self.busy: Counter[Any] = Counter()  # by key
         self.most = 0
         self.speed = 1
-        self.places: dict[Any, int] = {}  # the partition of each key
+        self.partitions: dict[Any, int] = {}  # the partition of each key
         results = self.app.topic("results", value_type=int)
         self.agent: StreamAgent[int, int] = self.app.agent(
             self.jobs,
@@ -87,7 +87,7 @@ class Worker:
     async def work(self, stream: StreamT[int]) -> AsyncIterator[int]:
         async for event in stream.events():
             self.begun.append(event.value)
-            self.places[event.key] = event.partition
+            self.partitions[event.key] = event.partition
             self.busy[event.key] += 1
             self.most = max(self.most, self.busy.total())
             await asyncio.sleep(abs(event.value) / self.speed)
@@ -138,9 +138,9 @@ def test_an_event_that_fails_under_concurrency_costs_only_itself(run: Run) -> No
             for seconds in (2, -1, 3, 4, -5):
                 await worker.agent.cast(seconds)
             await asyncio.sleep(40)
-            letters = [letter.message.data for letter in await broker.dead_letters()]
+            dead_letters = [dead_letter.message.data for dead_letter in await broker.dead_letters()]
         assert sorted(worker.begun) == [-5, -5, -1, -1, 2, 3, 4]
-        assert (worker.results, letters) == ([2, 3, 4], [b"-1", b"-5"])
+        assert (worker.results, dead_letters) == ([2, 3, 4], [b"-1", b"-5"])
 
     run(scenario)
 
@@ -187,8 +187,8 @@ def test_a_topic_that_exists_keeps_its_partitions(run: Run, declared: int | None
         async with new.app:
             await new.agent.kvjoin((key, 0) for key in range(12))
             assert [len(group.behind) for group in await broker.groups("jobs")] == [3]
-        assert new.places == old.places
-        assert {*new.places.values()} == {0, 1, 2}
+        assert new.partitions == old.partitions
+        assert {*new.partitions.values()} == {0, 1, 2}
 
     run(scenario)
 
@@ -212,7 +212,7 @@ def test_senders_and_sinks_lose_nothing_in_full_partitions(run: Run) -> None:
     run(scenario)
 
 
-def test_an_ask_that_timed_out_before_it_was_stored_is_withdrawn(run: Run) -> None:
+def test_an_ask_that_timed_out_before_it_was_stored_is_cancelled(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         worker = Worker(connect(capacity=1))
         async with worker.app:
@@ -376,7 +376,7 @@ def test_a_loop_without_a_group_makes_room_by_what_it_has_read(run: Run) -> None
     assert run(scenario) == list(range(35))
 
 
-def test_an_agent_goes_on_when_its_sink_is_full_and_loses_nothing(
+def test_an_agent_continues_when_its_sink_is_full_and_loses_nothing(
     run: Run, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def scenario(connect: Connect) -> list[list[int]]:
@@ -401,7 +401,7 @@ def test_an_agent_goes_on_when_its_sink_is_full_and_loses_nothing(
 
 
 @pytest.mark.parametrize("number", [10, 12])
-def test_what_a_loop_has_read_is_given_up_only_for_an_event_that_needs_room(
+def test_what_a_loop_has_read_is_released_only_for_an_event_that_needs_room(
     run: Run, number: int
 ) -> None:
     async def scenario(connect: Connect) -> list[list[int]]:

@@ -43,8 +43,8 @@ def hearing(app: App, name: str = "out") -> tuple[Any, list[Any]]:
     return hears, heard
 
 
-def letters(app: App) -> list[Any]:
-    return [letter.message for letter in app.connected().system.dead_letters]
+def dead_letters(app: App) -> list[Any]:
+    return [dead_letter.message for dead_letter in app.connected().system.dead_letters]
 
 
 @pytest.mark.parametrize("step", ["plain", "throttle", "take"])
@@ -132,7 +132,7 @@ async def test_a_value_that_cannot_be_stored_takes_back_all_of_its_event(
             await books.ask("bad")
         assert await books.ask("good") == "good"
         await asyncio.sleep(5)
-        assert (dict(counts), heard, len(letters(app))) == ({"a": 1}, ["sent", "good"], 1)
+        assert (dict(counts), heard, len(dead_letters(app))) == ({"a": 1}, ["sent", "good"], 1)
 
 
 @pytest.mark.parametrize("step", ["batch", "scan"])
@@ -155,7 +155,7 @@ async def test_one_bad_event_of_a_list_costs_only_itself(world: World, step: str
             await asyncio.sleep(0.01)
         await asyncio.sleep(5)
         assert got == [[0, 1, 2], [0], [1], [1], [2], [3, 4, 5]]
-        assert (heard, len(letters(app))) == ([0, 2, 12], 1)
+        assert (heard, len(dead_letters(app))) == ([0, 2, 12], 1)
 
 
 async def test_only_the_bad_ask_of_a_list_gets_the_error(world: World) -> None:
@@ -303,7 +303,7 @@ async def test_lists_count_once_while_workers_come_and_go(world: World, connect:
 async def test_a_partition_that_moves_within_a_batch_keeps_its_order(
     world: World, connect: Connect
 ) -> None:
-    """The worker that loses it must not go on with the later batches of a list that has failed."""
+    """The worker that loses it must not continue with the later batches of a failed list."""
     got, failures = list[int](), [OSError()]
 
     def worker() -> App:

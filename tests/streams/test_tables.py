@@ -48,15 +48,17 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     def dead_letter(_batch: Any, _number: int, *letter: Any) -> None:
         system.dead_letter(*letter)
 
-    intake: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
-    intake.topic = SimpleNamespace(topics=["events"], parts=[topic("events", object, partitions=9)])
+    consumer: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
+    consumer.topic = SimpleNamespace(
+        topics=["events"], parts=[topic("events", object, partitions=9)]
+    )
     member = SimpleNamespace(dead_letter=dead_letter)
     batch = Batch("events", partition, 0, [], 0, 0)
-    origin = origin_of(intake, "events")
+    origin = origin_of(consumer, "events")
     changes = Changes(event, system.world.now(), (member, batch, 0), source, origin)
-    changes.intake = intake
+    changes.consumer = consumer
     changes.number = 1
-    intake.handled = 0
+    consumer.handled = 0
     return changes
 
 
@@ -508,7 +510,7 @@ async def test_the_clocks_of_sources_go_back_with_events_that_were_refused(world
     await process.tables.restore(System.here("test"))
     for source, time, is_stored in (("x", 100, False), ("y", 100, True), ("x", 0, True)):
         changes = begin(Event("a", time), source=source)
-        changes.intake.sources = 2
+        changes.consumer.sources = 2
         process.windowed["a"] += 1
         changes.count()
         acknowledge(changes.outputs, is_stored=is_stored)

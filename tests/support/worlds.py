@@ -165,7 +165,7 @@ class Placed(Simulated):
         self.name = "simulated-placed"
 
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
-        from effactor_interpreters.hosts import link
+        from effactor_interpreters.hosts import pickling
 
         async def placed(public: ActorSystem) -> A:
             system: Any = system_of(public)
@@ -184,10 +184,10 @@ class Placed(Simulated):
 
         def is_shared(value: object) -> bool:
             return isinstance(value, type | FunctionType | MethodType | partial) and not any(
-                value is own for own in (*vars(link).values(), ActorRef)
+                value is own for own in (*vars(pickling).values(), ActorRef)
             )
 
-        with mock.patch.object(link, "is_local_code", is_shared):
+        with mock.patch.object(pickling, "is_local_code", is_shared):
             return super().run(placed)
 
 

@@ -36,7 +36,7 @@ from effactor.topics._topic import Key, Subscription, Topic
 from effactor_interpreters.fibers.carrying import Carried, using
 
 
-class _Entry(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots
+class _CarriedMessage(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots
     """A message and its key, with the context variables of its publisher."""
 
     carried: Carried
@@ -69,9 +69,9 @@ class MemoryBroker(Broker):
         self._encode = encode
         self._listeners: tuple[Listener, ...] = ()
         self._loop: asyncio.AbstractEventLoop | None = None  # of its systems
-        self._logs: dict[str, _Log] = {}  # of the topics that have groups, or are retained
+        self._logs: dict[str, _TopicLog] = {}  # of the topics that have groups, or are retained
         self._latest: dict[str, dict[Key, Any]] = {}  # of the compact topics
-        self.letters: Final[dict[str, StoredDeadLetter]] = {}  #: :meta private:
+        self.stored_dead_letters: Final[dict[str, StoredDeadLetter]] = {}  #: :meta private:
 
     @override
     def publish(
@@ -183,12 +183,12 @@ class MemoryBroker(Broker):
         log = self._log_of(topic)
         log.check(topic)
         if (name := str(subscription.group)) not in log.groups:
-            log.groups[name] = _Group(log, topic, temporary=temporary)
+            log.groups[name] = _MemoryGroup(log, topic, temporary=temporary)
         member = GroupMember(self, topic.name, log.groups[name], name, wake)
         log.groups[name].rules.join(member, subscription.lease)
         return member
 
-    def _keeper(self, topic: Topic[Any]) -> _Log | None:
+    def _keeper(self, topic: Topic[Any]) -> _TopicLog | None:
         """Return the log that has to keep a new message of a topic."""
         log = self._logs.get(topic.name)
         if topic.is_retained and not (log and log.lasting):
@@ -196,9 +196,9 @@ class MemoryBroker(Broker):
             log.awaits_agent = True
         return log if log and (log.groups or log.awaits_agent) else None
 
-    def _log_of(self, topic: Topic[Any]) -> _Log:
+    def _log_of(self, topic: Topic[Any]) -> _TopicLog:
         if topic.name not in self._logs:
-            self._logs[topic.name] = _Log(topic.partitions, self.capacity)
+            self._logs[topic.name] = _TopicLog(topic.partitions, self.capacity)
         return self._logs[topic.name]
 
     @override
@@ -234,14 +234,16 @@ class MemoryBroker(Broker):
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
     ) -> list[StoredDeadLetter]:
-        """List the messages that consumer groups have given up, the oldest first."""
-        letters = self.letters.values()
-        return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
+        """List the dead letters of consumer groups, the oldest first."""
+        dead_letters = self.stored_dead_letters.values()
+        return [
+            it for it in dead_letters if topic in {None, it.topic} and group in {None, it.group}
+        ]
 
     @override
     async def resend(self, dead_letter: StoredDeadLetter) -> bool:
-        """Move a dead letter to the end of its partition, for the group that gave it up alone."""
-        if dead_letter.entry in self.letters:
+        """Move a dead letter to the end of its partition, for its own group alone."""
+        if dead_letter.entry in self.stored_dead_letters:
             log = self._logs[dead_letter.topic]
             if dead_letter.group not in log.groups:
                 raise no_group(dead_letter)
@@ -255,7 +257,7 @@ class MemoryBroker(Broker):
     @override
     async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter."""
-        return self.letters.pop(dead_letter.entry, None) is not None
+        return self.stored_dead_letters.pop(dead_letter.entry, None) is not None
 
     def unacknowledged(self) -> Iterator[tuple[str, Any]]:
         """List the messages that some group has not acknowledged, each with its topic's name."""
@@ -264,7 +266,7 @@ class MemoryBroker(Broker):
                 yield from ((name, message) for message, _ in kept.messages)
 
 
-class _Kept:
+class _PartitionLog:
     """The messages of one partition that some group has not acknowledged."""
 
     __slots__ = ("first", "messages", "senders")
@@ -280,12 +282,12 @@ class _Kept:
         return self.first + len(self.messages)
 
 
-class _Log:
+class _TopicLog:
     """The messages of a topic for its groups."""
 
     def __init__(self, partitions: int, capacity: int) -> None:
-        self.partitions: Final = [_Kept() for _ in range(partitions)]
-        self.groups: dict[str, _Group] = {}
+        self.partitions: Final = [_PartitionLog() for _ in range(partitions)]
+        self.groups: dict[str, _MemoryGroup] = {}
         self.lasting: int = 0  # how many of them are not temporary
         self.awaits_agent: bool = False  # whether it has messages for the first group of an app
         self._capacity = capacity
@@ -334,7 +336,7 @@ class _Log:
         """Keep a message in a partition."""
         entry = message, key
         if carried is not None:
-            entry = _Entry(entry)
+            entry = _CarriedMessage(entry)
             entry.carried = carried
         self.partitions[number].messages.append(entry)
         for group in self.groups.values():
@@ -370,10 +372,10 @@ class _Log:
                 room.set_result(None)
 
 
-class _Group:
+class _MemoryGroup:
     """A consumer group, and what wakes its members."""
 
-    def __init__(self, log: _Log, topic: Topic[Any], *, temporary: bool) -> None:
+    def __init__(self, log: _TopicLog, topic: Topic[Any], *, temporary: bool) -> None:
         self.is_temporary: Final = temporary
         self.log: Final = log
         is_agent = topic.is_retained and not temporary
@@ -416,7 +418,7 @@ class GroupMember:
 
     _broker: MemoryBroker
     _topic: str
-    _group: _Group
+    _group: _MemoryGroup
     _name: str  # of the group
     wake: Callable[[], None]
 
@@ -437,7 +439,7 @@ class GroupMember:
         )
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
-        """Say how many messages have been handled; return whether to go on with the others."""
+        """Say how many messages have been handled; return whether to continue with the others."""
         group, first = self._group, batch.first
         is_held = group.rules.holds(self, batch.partition, batch.lease)
         for publication, done in outputs:
@@ -449,11 +451,11 @@ class GroupMember:
         end = first + len(batch.messages)
         assigned = Assigned(batch.partition, first, end, batch.attempts, batch.lease)
         now = asyncio.get_running_loop().time()
-        goes_on = group.rules.acknowledge(self, assigned, first + handled, now)
+        may_continue = group.rules.acknowledge(self, assigned, first + handled, now)
         group.log.forget(batch.partition)
-        if group.waiting and not goes_on:
+        if group.waiting and not may_continue:
             group.wake()
-        return goes_on
+        return may_continue
 
     def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores a message as a dead letter."""
@@ -461,11 +463,11 @@ class GroupMember:
         message = message.message if type(message) is Resent else message
         about = batch.topic, batch.partition, self._name, batch.id_of(number), reason
         entry = f"{batch.position_of(number)}/{self._name}"
-        letter = StoredDeadLetter(*about, key, message, datetime.now(UTC), entry)
-        return Output(partial(self._broker.letters.update, {entry: letter}))
+        dead_letter = StoredDeadLetter(*about, key, message, datetime.now(UTC), entry)
+        return Output(partial(self._broker.stored_dead_letters.update, {entry: dead_letter}))
 
     def count_attempt(self, batch: Batch, number: int) -> Output:
-        """Return the output that counts another try of a message."""
+        """Return the output that counts another attempt of a message."""
         return Output(partial(self._group.rules.count_attempt, batch.partition))
 
     def leave(self, *, is_tried: bool = True) -> None:

@@ -23,7 +23,7 @@ from typing import Final, final
 
 from typing_extensions import override
 
-from effactor_interpreters.hosts.seam import Hosts, Pipe
+from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
 
 _MAIN: Final = f"import sys; sys.path[:] = sys.argv[3:]; from {__name__} import main; main()"
 _FLAGS: Final[list[str]] = vars(subprocess)["_args_from_interpreter_flags"]()  # such as -O and -W
@@ -122,7 +122,7 @@ def main() -> None:
     _IMPORTING.set()
     spawn.prepare(json.loads(sys.argv[2]))
     _IMPORTING.clear()
-    try:  # not `asyncio.run`, which would go on taking messages after a `sys.exit`
+    try:  # not `asyncio.run`, which would keep taking messages after a `sys.exit`
         asyncio.new_event_loop().run_until_complete(_serve(end))
     except BaseException:
         traceback.print_exc()

@@ -21,10 +21,10 @@ from typing import Any, final
 from typing_extensions import override
 
 from effactor._arguments import imported, number
-from effactor_interpreters.hosts.seam import Hosts, Pipe
+from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
 
 
-class _End:
+class _PipeEnd:
     """An end of the pipe. What is pulled from one end is pushed into the other."""
 
     def __init__(self) -> None:
@@ -49,7 +49,7 @@ class _End:
         return [await queue.get(), *(queue.get_nowait() for _ in range(queue.qsize()))]
 
 
-class EffactorHost(_End):
+class EffactorHost(_PipeEnd):
     """The Ray actor. Ray's own tools show this name."""
 
     async def run(self) -> None:
@@ -65,7 +65,7 @@ def _end_with(loop_thread: Thread) -> None:
     os._exit(1)
 
 
-class _HomeEnd(_End):
+class _HomeEnd(_PipeEnd):
     """Calls the Ray actor until one of its jobs ends. Ray's types do not describe a handle."""
 
     def __init__(self, ray: Any, host: Any) -> None:

@@ -304,10 +304,10 @@ class RedisInbox(Inbox):
     @override
     def serve(self, actor: Cell) -> None:
         mailbox, topics = self._mailbox, actor.system.topics
-        place = mailbox.broker.session.place
+        namespace = mailbox.broker.session.namespace
         broker: Any = topics.broker
-        if not isinstance(broker, RedisBroker) or broker.session.place != place:
-            broker = topics.others.setdefault(place, mailbox.broker)
+        if not isinstance(broker, RedisBroker) or broker.session.namespace != namespace:
+            broker = topics.others.setdefault(namespace, mailbox.broker)
         self.broker: RedisBroker = broker
         self._pending = RemoteActors.of(self.broker).pending
         rules: Any = mailbox.subscription

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
-    from effactor_interpreters.hosts.seam import Hosts, Pipe
+    from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope

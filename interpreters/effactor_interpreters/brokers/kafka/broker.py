@@ -22,7 +22,7 @@ _SERVER: Final = re.compile(r"([\w.-]+|\[[\w:.%]+\])(:\d{1,5})?")
 
 
 @dataclass(frozen=True, repr=False)  # the configuration may have a password
-class Settings:
+class KafkaSettings:
     """The arguments of a `KafkaBroker`."""
 
     servers: str
@@ -78,7 +78,7 @@ class KafkaBroker(Broker):
         check_type(where, "creates", creates, bool, "True or False")
         imported(where, "confluent_kafka", "confluent-kafka", "kafka")
         imported(where, "msgspec", "msgspec", "kafka")
-        self._settings = Settings(
+        self._settings = KafkaSettings(
             ",".join(hosts), start, session_timeout, creates, dict(config or {})
         )
         self._connections: dict[asyncio.AbstractEventLoop, Connection] = {}
@@ -222,17 +222,21 @@ class KafkaBroker(Broker):
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
     ) -> list[StoredDeadLetter]:
-        """List the messages that consumer groups have given up, the oldest first."""
-        await self._here.read_letters(topic)
-        letters = sorted((it for it, _ in self._here.letters.values()), key=lambda it: it.time)
-        return [it for it in letters if topic in {None, it.topic} and group in {None, it.group}]
+        """List the dead letters of consumer groups, the oldest first."""
+        await self._here.read_dead_letters(topic)
+        dead_letters = sorted(
+            (it for it, _ in self._here.dead_letters.values()), key=lambda it: it.time
+        )
+        return [
+            it for it in dead_letters if topic in {None, it.topic} and group in {None, it.group}
+        ]
 
     @override
     async def resend(self, dead_letter: StoredDeadLetter) -> bool:
         """Move a dead letter to the end of its partition. Other groups of effactor skip it."""
-        return await self._here.remove_letter(dead_letter, resends=True)
+        return await self._here.remove_dead_letter(dead_letter, resends=True)
 
     @override
     async def drop(self, dead_letter: StoredDeadLetter) -> bool:
         """Delete a dead letter."""
-        return await self._here.remove_letter(dead_letter, resends=False)
+        return await self._here.remove_dead_letter(dead_letter, resends=False)

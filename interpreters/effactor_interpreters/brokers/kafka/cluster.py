@@ -33,14 +33,14 @@ from confluent_kafka import KafkaError, KafkaException, TopicCollection, TopicPa
 from effactor._quoting import one_line
 from effactor.errors import Unencodable
 from effactor.topics._broker import no_partition
-from effactor_interpreters.brokers.kafka.records import LETTERS
+from effactor_interpreters.brokers.kafka.records import DEAD_LETTERS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
 
     from effactor.topics._topic import Topic
-    from effactor_interpreters.brokers.kafka.broker import Settings
-    from effactor_interpreters.brokers.kafka.records import Record
+    from effactor_interpreters.brokers.kafka.broker import KafkaSettings
+    from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 
 T = TypeVar("T")
 kafka: Final[Any] = confluent_kafka  # whose own types leave out much of what it accepts
@@ -60,7 +60,7 @@ _REFUSED: Final = re.compile(r"INVALID_(\w+_TIMEOUT|REPLICA|GROUP)|POLICY|TOPIC_
 _warn: Final = partial(log.warning, "%s; trying again")
 
 
-class Known(NamedTuple):
+class TopicMetadata(NamedTuple):
     """What the server says of a topic. *limit* is the size of a batch of records, in bytes."""
 
     id: str
@@ -72,7 +72,7 @@ class Known(NamedTuple):
 class Cluster:
     """A Kafka cluster, as one event loop uses it."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: KafkaSettings) -> None:
         self.settings: Final = settings
         self._server = f"Kafka at {settings.servers}"
         # Kafka sorts members by this id, so a process gets the same partitions of equal topics.
@@ -80,7 +80,7 @@ class Cluster:
         self.loop: Final = asyncio.get_running_loop()
         self.timeout: Final[float] = min(settings.session_timeout, 8)  # of one request
         self.interval: Final[float] = self.timeout / 4  # between two looks at a topic
-        self.topics: Final[dict[str, Known]] = {}
+        self.topics: Final[dict[str, TopicMetadata]] = {}
         self.tasks: Final[set[asyncio.Task[Any]]] = set()
         self.turns: Final[set[asyncio.Task[Any]]] = set()  # those that publications wait for
         self._turn = asyncio.Lock()
@@ -154,7 +154,7 @@ class Cluster:
         """Log a line of librdkafka. Most are details, which it repeats for each client."""
         if level >= logging.WARNING and "offset reset" in (line := self._safe(text % values)):
             why = "retention has removed records that were not read, or the topic was recreated"
-            log.error("%s; reading goes on at the oldest record: %s", why, line.partition(": ")[2])
+            log.error("%s; reading resumes at the oldest record: %s", why, line.partition(": ")[2])
         else:
             log.log(min(level, logging.INFO), "%s", self._safe(text % values))
 
@@ -188,7 +188,7 @@ class Cluster:
         except KafkaException as error:
             raise self.error(what, error.args[0]) from None
 
-    async def insist(
+    async def retry(
         self, attempt: Callable[[], Awaitable[object]], report: Callable[[Exception], None] = _warn
     ) -> None:
         """Try something each second until it succeeds. Report the same error once a minute."""
@@ -301,16 +301,16 @@ class Cluster:
         found, spec = await self.describe(name), getattr(kafka_admin.OffsetSpec, which)()
         wanted = {TopicPartition(name, it.id): spec for it in found.partitions}
         offsets = await self.ask(f"cannot look up the topic {name!r}", "list_offsets", wanted)
-        return {place.partition: it.offset for place, it in zip(wanted, offsets, strict=True)}
+        return {asked.partition: it.offset for asked, it in zip(wanted, offsets, strict=True)}
 
     async def committed(self, group: str) -> dict[tuple[str, int], int]:
         """Return the offsets of a group, by topic and partition."""
         what, wanted = f"cannot look up the group {group!r}", kafka.ConsumerGroupTopicPartitions
         (found,) = await self.ask(what, "list_consumer_group_offsets", [wanted(group)])
-        places = found.topic_partitions
-        return {(it.topic, it.partition): it.offset for it in places if it.offset >= 0}
+        committed = found.topic_partitions
+        return {(it.topic, it.partition): it.offset for it in committed if it.offset >= 0}
 
-    async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> Known:
+    async def ensure(self, topic: Topic[Any], *, is_own: bool = False) -> TopicMetadata:
         """Look up a topic, and create it if it is missing; one for replies only if it *is_own*."""
         name = topic.name
         try:
@@ -321,7 +321,7 @@ class Cluster:
         await self._create(topic)
         return await self.look_up(name)
 
-    async def look_up(self, name: str, *, is_compact: bool = False) -> Known:
+    async def look_up(self, name: str, *, is_compact: bool = False) -> TopicMetadata:
         """Learn what a topic is like now. Warn if it *is_compact* only by its declaration."""
         found, values = await self.describe(name), dict[str, Any]()
         with suppress(PermissionError, LookupError):
@@ -333,7 +333,9 @@ class Cluster:
         compacts = "compact" in values.get("cleanup.policy", "")
         if is_compact and values and not compacts:
             log.warning("the topic %s loses old keys: set its cleanup.policy to compact", name)
-        self.topics[name] = Known(str(found.topic_id), len(found.partitions), limit, compacts)
+        self.topics[name] = TopicMetadata(
+            str(found.topic_id), len(found.partitions), limit, compacts
+        )
         return self.topics[name]
 
     async def _create(self, topic: Topic[Any]) -> dict[int, int]:
@@ -342,7 +344,7 @@ class Cluster:
             missing = f"{self._server} has no topic {name!r}"
             raise ValueError(f"{missing}; create it, or write KafkaBroker(..., creates=True)")
         config = {"cleanup.policy": "compact"} if topic.compact else {}
-        config |= {"max.message.bytes": str(_LARGEST)} if name.endswith(LETTERS) else {}
+        config |= {"max.message.bytes": str(_LARGEST)} if name.endswith(DEAD_LETTERS) else {}
         new = kafka_admin.NewTopic(name, topic.partitions, config=config)
         try:
             await self.ask(what, "create_topics", [new])
@@ -358,7 +360,7 @@ class Cluster:
 
     # ------------------------------------------------------------ writing
 
-    def check(self, record: Record) -> Record:
+    def check(self, record: OutgoingRecord) -> OutgoingRecord:
         """Return a record, unless Kafka would refuse it, as far as that is known."""
         name, size = record.topic.name, record.size
         if self._refused:
@@ -376,7 +378,9 @@ class Cluster:
             raise Unencodable(f"{size} bytes", f"the topic {name!r} is compact; give it a key")
         return record
 
-    def is_queued(self, producer: Any, record: Record, report: Callable[..., object]) -> bool:
+    def is_queued(
+        self, producer: Any, record: OutgoingRecord, report: Callable[..., object]
+    ) -> bool:
         """Queue a record if that is possible now. *report* gets Kafka's error or None."""
         (topic, value, key, _, partition, _), headers = record, record.all_headers()
         where = -1 if partition is None else partition
@@ -391,7 +395,7 @@ class Cluster:
             return False
         return True
 
-    def write(self, producer: Any, records: Iterable[Record]) -> None:
+    def write(self, producer: Any, records: Iterable[OutgoingRecord]) -> None:
         """Write records, and wait for them in a thread.
 
         Kafka refuses a whole batch for one bad record. So the records of such a batch are written
@@ -400,7 +404,7 @@ class Cluster:
         failed, now = list[Exception](), monotonic()
         suspects = {it for it, (until, _) in list(self._refused.items()) if until > now}
 
-        def report(record: Record, error: Any, _: object) -> None:
+        def report(record: OutgoingRecord, error: Any, _: object) -> None:
             if error is not None:
                 failed.append(self.refusal(record, error))
                 if _FOR_GOOD.search(error.name()):
@@ -415,13 +419,13 @@ class Cluster:
                 failed.sort(key=lambda it: isinstance(it, ConnectionError))  # these follow others
                 raise failed[0] if failed else self.error("cannot write records")
 
-    def refusal(self, record: Record, cause: KafkaError) -> Exception:
+    def refusal(self, record: OutgoingRecord, cause: KafkaError) -> Exception:
         """Return the error for a record that was not stored. Its topic may have changed."""
         self.topics.pop(record.topic.name, None)
         return self.error(f"cannot write to the topic {record.topic.name!r}", cause)
 
 
-def _likeness(record: Record) -> object:
+def _likeness(record: OutgoingRecord) -> object:
     """Return what a record is known by when its event is handled again."""
     return record.topic.name, record.key, len(record.value or "")
 
@@ -437,8 +441,8 @@ def poll(consumer: Any) -> tuple[list[Any], list[Any]]:
             headers(record)
         except (SystemError, UnicodeDecodeError):
             record.set_headers([])  # another call would return a damaged list
-            place = f"{record.topic()}/{record.partition()}/{record.offset()}"
-            log.warning("%s is read without its headers: the name of one is not UTF-8", place)
+            position = f"{record.topic()}/{record.partition()}/{record.offset()}"
+            log.warning("%s is read without its headers: the name of one is not UTF-8", position)
     events = [it for it in found if it.error()]
     return [it for it in found if not it.error()] if events else found, events
 
@@ -451,6 +455,6 @@ def check_name(topic: Topic[Any]) -> None:
         raise ValueError(f"KafkaBroker: the name of a topic must be {allowed}, got {name!r}")
 
 
-def places(name: str, offsets: dict[int, int]) -> list[TopicPartition]:
+def topic_partitions(name: str, offsets: dict[int, int]) -> list[TopicPartition]:
     """Return offsets by partition as the clients want them."""
     return [*map(partial(TopicPartition, name), offsets, offsets.values())]

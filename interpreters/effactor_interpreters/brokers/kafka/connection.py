@@ -22,7 +22,7 @@ from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.kafka import records
 from effactor_interpreters.brokers.kafka.cluster import TICK, Cluster, check_name, kafka, log
 from effactor_interpreters.brokers.kafka.consumer_group import LocalGroup
-from effactor_interpreters.brokers.kafka.reader import Reader
+from effactor_interpreters.brokers.kafka.reader import TopicReader
 from effactor_interpreters.brokers.kafka.records import NONE, ORIGIN, has_envelopes, read, write
 
 if TYPE_CHECKING:
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Listener, StoredDeadLetter
     from effactor.topics._topic import Key, Subscription, Topic
-    from effactor_interpreters.brokers.kafka.broker import Settings
-    from effactor_interpreters.brokers.kafka.records import Record
+    from effactor_interpreters.brokers.kafka.broker import KafkaSettings
+    from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 
 _CLOSING: Final = 15  # seconds; with the 10 of `App.stop`, less than the usual 30 before SIGKILL
 
@@ -40,12 +40,16 @@ _CLOSING: Final = 15  # seconds; with the 10 of `App.stop`, less than the usual 
 class Connection(Cluster):
     """What the systems of one event loop have of a `KafkaBroker`."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: KafkaSettings) -> None:
         super().__init__(settings)
         self.listeners: Final[dict[Listener, None]] = {}
-        self.letters: Final[dict[bytes, tuple[StoredDeadLetter, Any]]] = {}  # with records, by key
-        self._letter_reader = Reader(self, self._receive_letter)  # from the first question on
-        self._reader = Reader(self, self._receive)
+        self.dead_letters: Final[
+            dict[bytes, tuple[StoredDeadLetter, Any]]
+        ] = {}  # with records, by key
+        self._dead_letter_reader = TopicReader(
+            self, self._receive_dead_letter
+        )  # from the first question on
+        self._reader = TopicReader(self, self._receive)
         self._wanted: dict[str, list[Topic[Any]]] = {}  # by name, once for each `listen`
         # The senders of our records that are still to be delivered, by topic, origin and key.
         self._unheard: dict[str, dict[object, Any]] = {}
@@ -99,7 +103,9 @@ class Connection(Cluster):
         try:
             for member in [it for group in self._groups.values() for it in group.members]:
                 member.leave()
-            await asyncio.gather(self.flush(), self._reader.close(), self._letter_reader.close())
+            await asyncio.gather(
+                self.flush(), self._reader.close(), self._dead_letter_reader.close()
+            )
         finally:
             self._is_open = False
             for task in self.tasks:
@@ -111,11 +117,11 @@ class Connection(Cluster):
 
     # ------------------------------------------------------------ publishing
 
-    def prepare(self, *message: Any) -> Record:
+    def prepare(self, *message: Any) -> OutgoingRecord:
         """As `records.write`, unless Kafka would refuse the record."""
         return self.check(write(*message))
 
-    def publish(self, record: Record, sender: Any = None) -> Awaitable[None]:
+    def publish(self, record: OutgoingRecord, sender: Any = None) -> Awaitable[None]:
         """Send a record; the result ends when Kafka has it."""
         name, stored = record.topic.name, self.loop.create_future()
         self._unsent.add(stored)
@@ -149,7 +155,7 @@ class Connection(Cluster):
         await stored
         await self._reader.reach(name)
 
-    def mark(self, written: Iterable[Record], sender: Any = None) -> None:
+    def mark(self, written: Iterable[OutgoingRecord], sender: Any = None) -> None:
         """Give records an origin, by which the listeners of this process receive them once."""
         origin = b"%s/%d" % (self._id, next(self._numbers))
         for record in written:
@@ -157,7 +163,7 @@ class Connection(Cluster):
                 record.headers[ORIGIN] = origin
                 unheard[origin, record.key] = sender
 
-    def deliver(self, written: Iterable[Record]) -> None:
+    def deliver(self, written: Iterable[OutgoingRecord]) -> None:
         """Let the listeners receive the marked records of a transaction, if they have not."""
         for topic, value, key, headers, _, _ in written:
             if ORIGIN in headers:
@@ -197,7 +203,7 @@ class Connection(Cluster):
         if len(wanted) == 1:
             self._unheard[name] = {}
             first = [self.in_turn(begin)]  # now, and not when the next task begins
-            _task = self.spawn(self.insist(lambda: first.pop() if first else self.in_turn(begin)))
+            _task = self.spawn(self.retry(lambda: first.pop() if first else self.in_turn(begin)))
         return end
 
     def _receive(self, record: Any) -> None:
@@ -238,7 +244,7 @@ class Connection(Cluster):
                 found[key] = message
 
         await self.in_turn(self.ensure, topic)
-        reader = Reader(self, receive)
+        reader = TopicReader(self, receive)
         try:
             await reader.follow(topic.name)
             await reader.reach(topic.name)
@@ -252,22 +258,27 @@ class Connection(Cluster):
         """Return what this process has of a group, which begins with the first call."""
         topic: Any = subscription.topics
         check_name(topic)
-        place = topic.name, subscription.group
-        if place not in self._groups:
+        group_key = topic.name, subscription.group
+        if group_key not in self._groups:
             self._groups = {at: it for at, it in self._groups.items() if not it.has_ended}
-            self._groups[place] = LocalGroup(self, topic, str(place[1]), temporary=temporary)
-        return self._groups[place]
+            self._groups[group_key] = LocalGroup(
+                self, topic, str(group_key[1]), temporary=temporary
+            )
+        return self._groups[group_key]
 
     # ------------------------------------------------------------ dead letters
 
-    def _receive_letter(self, record: Any) -> None:
-        self.letters.pop(record.key(), None)
-        if record.value() is not None and (letter := records.read_letter(record)) is not None:
-            self.letters[record.key()] = letter, record
+    def _receive_dead_letter(self, record: Any) -> None:
+        self.dead_letters.pop(record.key(), None)
+        if (
+            record.value() is not None
+            and (dead_letter := records.read_dead_letter(record)) is not None
+        ):
+            self.dead_letters[record.key()] = dead_letter, record
 
-    async def read_letters(self, topic: str | None) -> None:
-        """Bring `letters` up to date, for one topic or for all."""
-        names = [records.letters_of(topic).name] if topic else list[str]()
+    async def read_dead_letters(self, topic: str | None) -> None:
+        """Bring `dead_letters` up to date, for one topic or for all."""
+        names = [records.dead_letter_topic(topic).name] if topic else list[str]()
 
         def list_topics() -> None:
             with self.explained("cannot list the topics"):
@@ -275,32 +286,38 @@ class Connection(Cluster):
 
         async def read_one(name: str) -> None:
             with suppress(LookupError):
-                if name not in self._letter_reader.next:
-                    await self._letter_reader.follow(name)
-                await self._letter_reader.reach(name)
+                if name not in self._dead_letter_reader.next:
+                    await self._dead_letter_reader.follow(name)
+                await self._dead_letter_reader.reach(name)
 
         if not topic:
             await self.in_thread(list_topics)
-        await asyncio.gather(*(read_one(it) for it in names if it.endswith(records.LETTERS)))
+        await asyncio.gather(*(read_one(it) for it in names if it.endswith(records.DEAD_LETTERS)))
 
-    async def remove_letter(self, letter: StoredDeadLetter, *, resends: bool) -> bool:
+    async def remove_dead_letter(self, dead_letter: StoredDeadLetter, *, resends: bool) -> bool:
         """Delete a dead letter, after it was sent again if that is wanted."""
-        await self.read_letters(letter.topic)
-        if (key := letter.entry.encode()) not in self.letters:
+        await self.read_dead_letters(dead_letter.topic)
+        if (key := dead_letter.entry.encode()) not in self.dead_letters:
             return False
         if resends:
-            record = records.resent(self.letters[key][1], letter)
-            if all(name != letter.topic for name, _ in await self.committed(letter.group)):
-                raise no_group(letter)
+            record = records.resent(self.dead_letters[key][1], dead_letter)
+            if all(
+                name != dead_letter.topic for name, _ in await self.committed(dead_letter.group)
+            ):
+                raise no_group(dead_letter)
             if (known := await self.ensure(record.topic)).is_compact:
-                what = f"{letter.id} cannot be sent again: it would replace its key's last value"
+                what = (
+                    f"{dead_letter.id} cannot be sent again: it would replace its key's last value"
+                )
                 raise LookupError(f"{what}; publish a new message, and drop the dead letter")
             if record.size > known.limit:  # it has come compressed
                 config = {"compression.type": "gzip", "compression.level": 9}
                 await self.in_thread(lambda: self.write(self.producer(**config), [record]))
             else:
                 await self.publish(record)
-        await self.publish(records.Record(records.letters_of(letter.topic), None, key, {}))
+        await self.publish(
+            records.OutgoingRecord(records.dead_letter_topic(dead_letter.topic), None, key, {})
+        )
         return True
 
 

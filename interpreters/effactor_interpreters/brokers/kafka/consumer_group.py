@@ -34,15 +34,22 @@ from uuid import uuid4
 from effactor.errors import Unencodable
 from effactor.topics._broker import Batch, Output
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
-from effactor_interpreters.brokers.kafka.cluster import RECREATED, TICK, kafka, log, places, poll
-from effactor_interpreters.brokers.kafka.records import has_envelopes, read, write_letter
+from effactor_interpreters.brokers.kafka.cluster import (
+    RECREATED,
+    TICK,
+    kafka,
+    log,
+    poll,
+    topic_partitions,
+)
+from effactor_interpreters.brokers.kafka.records import has_envelopes, read, write_dead_letter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor.topics._topic import Topic
     from effactor_interpreters.brokers.kafka.connection import Connection
-    from effactor_interpreters.brokers.kafka.records import Record
+    from effactor_interpreters.brokers.kafka.records import OutgoingRecord
 
 _RECORDS, _BYTES = 20_000, 32 * 2**20  # that may wait, shared by the partitions
 _DRAIN: Final = 5
@@ -66,11 +73,11 @@ class _Held:
         return self.records[0].offset() if self.records else self.end
 
 
-class _Messages(list[tuple[Any, Any]]):
-    """The messages of a batch, with their records and the place of their partition in `held`."""
+class _RecordMessages(list[tuple[Any, Any]]):
+    """The messages of a batch, with their records and the index of their partition in `held`."""
 
     records: list[Any]
-    place: int
+    held_index: int
 
 
 @final
@@ -92,7 +99,9 @@ class LocalGroup:
         self.rules: ConsumerGroup[KafkaMember] = ConsumerGroup([])
         self.generation: int = 0
         self.is_open: bool = False  # whether messages are handed out
-        self._tried: dict[tuple[int, int], int] = {}  # of earlier assignments, by place of a record
+        self._tried: dict[
+            tuple[int, int], int
+        ] = {}  # of earlier assignments, by position of a record
         self._topic_id = ""
         self._catching_up: asyncio.Future[None] = here.loop.create_future()
         beginning = here.in_turn(self._begin)  # if it fails, `_run` does it again
@@ -123,7 +132,7 @@ class LocalGroup:
                     await cluster.ask("", "alter_consumer_group_offsets", [group])
 
     @property
-    def goes_on(self) -> bool:
+    def keeps_polling(self) -> bool:
         """Whether the consumer is needed, and knows all partitions."""
         known = self.cluster.topics.get(self.topic.name)
         return bool(self.members) and not (known and known.partitions > len(self.starts))
@@ -136,7 +145,9 @@ class LocalGroup:
         """Return where those of some partitions begin that have no committed offset."""
         await self._check_topic()
         known, name = await self.cluster.committed(self.name), self.topic.name
-        return places(name, {n: self.starts.get(n, 0) for n in numbers if (name, n) not in known})
+        return topic_partitions(
+            name, {n: self.starts.get(n, 0) for n in numbers if (name, n) not in known}
+        )
 
     def join(self, lease: float, wake: Callable[[], None]) -> KafkaMember:
         """Add a member. The first one starts the consumer."""
@@ -145,7 +156,7 @@ class LocalGroup:
         self.rules.join(member, lease)
         if self.task is None or self.task.done():
             self.failure = None
-            self.task = self.cluster.spawn(self.cluster.insist(self._run, self._failed))
+            self.task = self.cluster.spawn(self.cluster.retry(self._run, self._failed))
         return member
 
     def wake(self) -> None:
@@ -157,14 +168,14 @@ class LocalGroup:
     async def _run(self) -> None:
         while self.members:
             await self.cluster.in_turn(self._begin)
-            await self.cluster.in_thread(_Session(self).run)
+            await self.cluster.in_thread(_ConsumerSession(self).run)
 
     def _failed(self, error: Exception) -> None:
         if isinstance(error, PermissionError | ValueError) and str(error) != str(self.failure):
             self.failure = error
             self.wake()
         else:
-            log.warning("%s; the group %s goes on from its last commit", error, self.name)
+            log.warning("%s; the group %s resumes from its last commit", error, self.name)
 
     # ------------------------------------------------------------ what the thread has done here
 
@@ -177,7 +188,7 @@ class LocalGroup:
             self.wake()
 
         self._hold(numbers)
-        self._catching_up = self.cluster.spawn(self.cluster.insist(catch_up))
+        self._catching_up = self.cluster.spawn(self.cluster.retry(catch_up))
 
     def _hold(self, numbers: list[int]) -> None:
         self._catching_up.cancel()
@@ -191,10 +202,10 @@ class LocalGroup:
 
     async def receive(self, records: dict[int, list[Any]], ends: dict[int, int]) -> set[int]:
         """Keep new records, and return the partitions that have too many."""
-        for place, held in enumerate(self.held):
+        for index, held in enumerate(self.held):
             if new := records.get(held.number):
                 for _ in range(self._tried.pop((held.number, new[0].offset()), 0)):
-                    self.rules.count_attempt(place)
+                    self.rules.count_attempt(index)
                 held.records += new
                 held.size, held.end = held.size + sum(map(len, new)), new[-1].offset() + 1
             held.end = max(held.end, ends.get(held.number, -1))
@@ -210,14 +221,14 @@ class LocalGroup:
         while self.rules.is_busy and monotonic() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(0.005)
 
-    async def pending(self, *, is_last: bool) -> tuple[dict[int, int], list[Record], int]:
+    async def pending(self, *, is_last: bool) -> tuple[dict[int, int], list[OutgoingRecord], int]:
         """Return the offsets and records to commit, and for how many outputs they stand."""
         # Outputs need offsets, also unchanged ones: only these let Kafka refuse a former member.
         due = [it for it in self.held if self.outputs or it.offset != it.committed]
         offsets = {it.number: it.offset for it in due if it.offset >= 0}
         if is_last:
             self._hold([])
-        last: dict[object, Record] = {}
+        last: dict[object, OutgoingRecord] = {}
         for number, (record, _) in enumerate(self.outputs):
             last[(record.topic.name, record.key) if record.topic.compact else number] = record
         records, outputs, cluster = list(last.values()), len(self.outputs), self.cluster
@@ -232,7 +243,9 @@ class LocalGroup:
         self.cluster.mark(it for it in records if it.topic.compact)
         return offsets, records, outputs
 
-    async def stored(self, offsets: dict[int, int], records: list[Record], outputs: int) -> None:
+    async def stored(
+        self, offsets: dict[int, int], records: list[OutgoingRecord], outputs: int
+    ) -> None:
         """Learn that Kafka has what `pending` has returned."""
         for held in self.held:
             held.committed = offsets.get(held.number, held.committed)
@@ -243,7 +256,7 @@ class LocalGroup:
             output.done(True)  # noqa: FBT003
 
     async def forget(self) -> None:
-        """Give up all partitions, and all that is not committed."""
+        """Release all partitions, and forget all that is not committed."""
         self._hold([])
         outputs, self.outputs = self.outputs, []
         for output in outputs:
@@ -251,7 +264,7 @@ class LocalGroup:
 
 
 @final
-class _Session:
+class _ConsumerSession:
     """The consumer of a group, until it fails or has no members. It runs on a thread."""
 
     def __init__(self, group: LocalGroup) -> None:
@@ -269,7 +282,7 @@ class _Session:
             with cluster.explained(f"cannot read the topic {self._name!r} as {group.name!r}"):
                 if group.is_temporary:
                     cluster.on_loop(group.assign(list(group.starts)))
-                    consumer.assign(places(self._name, group.starts))
+                    consumer.assign(topic_partitions(self._name, group.starts))
                 else:
                     consumer.subscribe([self._name], self._assigned, self._revoked, self._lost)
                 self._consume()
@@ -284,13 +297,13 @@ class _Session:
     def _consume(self) -> None:
         cluster, consumer = self._cluster, self._consumer
         full, polled, committed = set[int](), 0.0, 0.0
-        while self._group.goes_on:
+        while self._group.keeps_polling:
             records: dict[int, list[Any]] = {}
             if full - self._paused and monotonic() < polled + 0.25:
                 sleep(0.01)  # a pause would throw away what librdkafka has fetched
             else:
-                consumer.pause(places(self._name, dict.fromkeys(full - self._paused, 0)))
-                consumer.resume(places(self._name, dict.fromkeys(self._paused - full, 0)))
+                consumer.pause(topic_partitions(self._name, dict.fromkeys(full - self._paused, 0)))
+                consumer.resume(topic_partitions(self._name, dict.fromkeys(self._paused - full, 0)))
                 self._paused = full
                 (found, errors), polled = poll(consumer), monotonic()
                 if errors:
@@ -307,7 +320,7 @@ class _Session:
     # The consumer calls these three while it is polled or closed.
 
     def _assigned(self, consumer: Any, given: list[Any]) -> None:
-        numbers = [place.partition for place in given]
+        numbers = [each.partition for each in given]
         self._generation, self._paused = consumer.consumer_group_metadata(), set()
         if new := self._cluster.on_loop(self._group.without_offsets(numbers)):
             consumer.commit(offsets=new, asynchronous=False)
@@ -325,7 +338,7 @@ class _Session:
     def _commit(self, *, is_last: bool) -> None:
         group, cluster = self._group, self._cluster
         offsets, records, outputs = cluster.on_loop(group.pending(is_last=is_last))
-        ours = [] if group.is_temporary else places(self._name, offsets)
+        ours = [] if group.is_temporary else topic_partitions(self._name, offsets)
         with cluster.explained(f"cannot commit what {group.name!r} has read of {self._name!r}"):
             if records:
                 self._transact(ours, records)
@@ -334,7 +347,7 @@ class _Session:
         if offsets or records:
             cluster.on_loop(group.stored(offsets, records, outputs))
 
-    def _transact(self, offsets: list[Any], records: list[Record]) -> None:
+    def _transact(self, offsets: list[Any], records: list[OutgoingRecord]) -> None:
         cluster, session_timeout = self._cluster, self._cluster.settings.session_timeout
         if self._producer is None:
             limit = int(1000 * session_timeout)
@@ -383,8 +396,8 @@ class KafkaMember:
             return None
         held, opens = group.held[found.partition], has_envelopes(group.topic)
         records = list(islice(held.records, found.first - held.first, found.end - held.first))
-        messages = _Messages([read(record, opens=opens) for record in records])
-        messages.records, messages.place = records, found.partition
+        messages = _RecordMessages([read(record, opens=opens) for record in records])
+        messages.records, messages.held_index = records, found.partition
         lease, ids = group.generation * _LEASES + found.lease, [*map(kafka.Message.offset, records)]
         return Batch(
             group.topic.name, held.number, found.first, messages, found.attempts, lease, ids
@@ -392,10 +405,10 @@ class KafkaMember:
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """As `Member.acknowledge`. The next commit stores it."""
-        group, place = self._group, cast("_Messages", batch.messages).place
+        group, index = self._group, cast("_RecordMessages", batch.messages).held_index
         rules = group.rules
         generation, lease = divmod(batch.lease, _LEASES)
-        is_held = generation == group.generation and rules.holds(self, place, lease)
+        is_held = generation == group.generation and rules.holds(self, index, lease)
         for output in outputs:
             if is_held and not callable(output.publication):
                 group.outputs.append(output)
@@ -405,31 +418,35 @@ class KafkaMember:
             output.done(is_held)
         if not is_held:
             return False
-        assigned = Assigned(place, batch.first, batch.first + len(batch.ids), batch.attempts, lease)
-        now, held = group.cluster.loop.time(), group.held[place]
+        assigned = Assigned(index, batch.first, batch.first + len(batch.ids), batch.attempts, lease)
+        now, held = group.cluster.loop.time(), group.held[index]
         end = batch.first + handled
-        goes_on = rules.acknowledge(self, assigned, end, now, releases=not group.is_open)
-        if (number := rules.acknowledged(place) - held.first) > 0:
+        may_continue = rules.acknowledge(self, assigned, end, now, releases=not group.is_open)
+        if (number := rules.acknowledged(index) - held.first) > 0:
             held.size -= sum([len(held.records.popleft()) for _ in range(number)])
             held.first += number
-        if group.waiting and not goes_on:
+        if group.waiting and not may_continue:
             group.wake()
-        return goes_on
+        return may_continue
 
     def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that writes a message to the topic of dead letters."""
-        group, record = self._group, cast("_Messages", batch.messages).records[number]
+        group, record = self._group, cast("_RecordMessages", batch.messages).records[number]
         try:
-            letter = group.cluster.check(write_letter(record, batch, number, group.name, reason))
+            dead_letter = group.cluster.check(
+                write_dead_letter(record, batch, number, group.name, reason)
+            )
         except Unencodable as error:
             reason = f"the record is only at {batch.position_of(number)} ({error.reason}): {reason}"
-            letter = write_letter(None, batch, number, group.name, reason)
-        return Output(letter)
+            dead_letter = write_dead_letter(None, batch, number, group.name, reason)
+        return Output(dead_letter)
 
     def count_attempt(self, batch: Batch, number: int) -> Output:
-        """Return the output that counts another try of a message, in this process."""
+        """Return the output that counts another attempt of a message, in this process."""
         return Output(
-            partial(self._group.rules.count_attempt, cast("_Messages", batch.messages).place)
+            partial(
+                self._group.rules.count_attempt, cast("_RecordMessages", batch.messages).held_index
+            )
         )
 
     def leave(self, *, is_tried: bool = True) -> None:

@@ -1,11 +1,11 @@
-"""`Reader`: reads topics without a consumer group, on one thread."""
+"""`TopicReader`: reads topics without a consumer group, on one thread."""
 
 from __future__ import annotations
 
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor_interpreters.brokers.kafka.cluster import RECREATED, log, places, poll
+from effactor_interpreters.brokers.kafka.cluster import RECREATED, log, poll, topic_partitions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 @final
-class Reader:
+class TopicReader:
     """Gives the records of some topics to a function, on the event loop."""
 
     def __init__(self, cluster: Cluster, receive: Callable[[Any], None]) -> None:
@@ -32,7 +32,7 @@ class Reader:
         self.next[name] = await self._cluster.offsets(name, which)
         self._ids[name], self._has_changed = known.id, True
         if self._task is None or self._task.done():
-            self._task = self._cluster.spawn(self._cluster.insist(self._run))
+            self._task = self._cluster.spawn(self._cluster.retry(self._run))
 
     def drop(self, name: str) -> None:
         """Read a topic no longer."""
@@ -83,7 +83,7 @@ class Reader:
                 return []  # a new consumer knows the topic as it is
         if self._has_changed or not self.next:
             self._has_changed = False
-            return [place for each in self.next.items() for place in places(*each)]
+            return [position for each in self.next.items() for position in topic_partitions(*each)]
         following = dict(self.next)  # a receiver may change it
         for record in records:
             following[record.topic()][record.partition()] = record.offset() + 1

@@ -25,18 +25,18 @@ if TYPE_CHECKING:
 
 TYPE: Final = "effactor-type"
 ORIGIN: Final = "effactor-origin"
-LETTERS: Final = ".dead-letters"
+DEAD_LETTERS: Final = ".dead-letters"
 NONE: Final = Encoded("NoneType", b"null")
 """What a tombstone is read as."""
 
 _new: Final[Any] = vars(tuple)["__new__"]  # twice as quick as a named tuple's constructor
 _KEY: Final = "effactor-key"
 _ENVELOPE: Final = "Faust-Ag-CorrelationId", "Faust-Ag-ReplyTo", "effactor-source"
-_GROUP, _ID = "effactor-letter-group", "effactor-letter-id"
-_REASON, _ITS_KEY = "effactor-letter-reason", "effactor-letter-key"
+_GROUP, _ID = "effactor-dead-letter-group", "effactor-dead-letter-id"
+_REASON, _ITS_KEY = "effactor-dead-letter-reason", "effactor-dead-letter-key"
 
 
-class Record(NamedTuple):
+class OutgoingRecord(NamedTuple):
     """A record that is still to be written. Without a value it is a tombstone."""
 
     topic: Topic[Any]
@@ -74,14 +74,14 @@ class _Wrapped(msgspec.Struct):
 
 def write(
     topic: Topic[Any], message: Any, key: Key | None, partition: int | None, trace: Any = None
-) -> Record:
+) -> OutgoingRecord:
     """Encode a message, with the headers of its *trace*. None in a compact topic is a tombstone."""
     headers: dict[str, Any] = {_KEY: b"int"} if isinstance(key, int) else {}
     if trace:
         headers |= {name: text.encode() for name, text in trace.items()}
     data = None if key is None else str(key).encode(errors="surrogateescape")
     if message is None and topic.compact:
-        return Record(topic, None, data, headers, partition)
+        return OutgoingRecord(topic, None, data, headers, partition)
     if type(message) is not Envelope:
         name, value, _ = topic.encode(message)
     elif message.reply_to or message.source:
@@ -96,7 +96,7 @@ def write(
         name, value = "", msgspec.json.encode(reply)
     if name:
         headers[TYPE] = name.encode()
-    return Record(topic, value, data, headers, partition)
+    return OutgoingRecord(topic, value, data, headers, partition)
 
 
 def has_envelopes(topic: Topic[Any]) -> bool:
@@ -150,29 +150,33 @@ def _text(data: bytes | None) -> str:
 # ---------------------------------------------------------------- dead letters
 
 
-def letters_of(name: str) -> Topic[Any]:
+def dead_letter_topic(name: str) -> Topic[Any]:
     """Return the compact topic for the dead letters of a topic."""
-    return Topic(name[: 249 - len(LETTERS)] + LETTERS, object, None, 1, Codec(), compact=True)
+    return Topic(
+        name[: 249 - len(DEAD_LETTERS)] + DEAD_LETTERS, object, None, 1, Codec(), compact=True
+    )
 
 
-def write_letter(record: Any, batch: Batch, number: int, group: str, reason: str) -> Record:
-    """Return a record as a dead letter. Its key there is its place and its group.
+def write_dead_letter(
+    record: Any, batch: Batch, number: int, group: str, reason: str
+) -> OutgoingRecord:
+    """Return a record as a dead letter. Its key there is its position and its group.
 
-    Without a *record*, the letter only names the place.
+    Without a *record*, the dead letter only names the position.
     """
     why = reason.encode(errors="backslashreplace")
     ours: dict[str, Any] = {_GROUP: group, _ID: batch.id_of(number), _REASON: why}
-    topic, key = letters_of(batch.topic), f"{batch.position_of(number)}/{group}".encode()
+    topic, key = dead_letter_topic(batch.topic), f"{batch.position_of(number)}/{group}".encode()
     if record is None:
-        return Record(topic, b"", key, ours)
+        return OutgoingRecord(topic, b"", key, ours)
     ours[_ITS_KEY], value = record.key(), record.value()
     if value is None:
         ours[TYPE], value, _ = NONE
     foreign = [it for it in record.headers() or () if it[0] not in {ORIGIN, *ours}]
-    return Record(topic, value, key, ours, None, foreign)
+    return OutgoingRecord(topic, value, key, ours, None, foreign)
 
 
-def read_letter(record: Any) -> StoredDeadLetter | None:
+def read_dead_letter(record: Any) -> StoredDeadLetter | None:
     """Describe a record of a topic of dead letters; None if it is none."""
     headers = dict[str, Any](record.headers() or ())
     with suppress(KeyError, ValueError):
@@ -186,11 +190,11 @@ def read_letter(record: Any) -> StoredDeadLetter | None:
     return None
 
 
-def resent(record: Any, letter: StoredDeadLetter) -> Record:
+def resent(record: Any, dead_letter: StoredDeadLetter) -> OutgoingRecord:
     """Return the record that gives a dead letter back to its group."""
     if _ITS_KEY not in (headers := dict[str, Any](record.headers())):
-        what = f"{letter.id} cannot be sent again: its dead letter only names its place"
+        what = f"{dead_letter.id} cannot be sent again: its dead letter only names its position"
         raise LookupError(f"{what}; copy the record from there, and drop the dead letter")
     kept = [it for it in record.headers() if it[0] not in {_REASON, _ITS_KEY}]
-    topic: Topic[Any] = Topic(letter.topic, object, None, 1, Codec())
-    return Record(topic, record.value(), headers[_ITS_KEY], {}, letter.partition, kept)
+    topic: Topic[Any] = Topic(dead_letter.topic, object, None, 1, Codec())
+    return OutgoingRecord(topic, record.value(), headers[_ITS_KEY], {}, dead_letter.partition, kept)

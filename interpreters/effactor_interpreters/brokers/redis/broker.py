@@ -37,7 +37,7 @@ from effactor_interpreters.brokers.redis.client import (
     encode,
     pack,
     pairs,
-    read_letter,
+    read_dead_letter,
     redis_clients,
     unpack,
 )
@@ -70,7 +70,7 @@ class Extension(Protocol):
         ...
 
 
-class _Sending(NamedTuple):
+class _OutgoingMessage(NamedTuple):
     """A message on its way, and the future of `RedisBroker.outcome`."""
 
     topic: Topic[Any]
@@ -79,7 +79,7 @@ class _Sending(NamedTuple):
     stored: asyncio.Future[bytes]
 
     @property
-    def place(self) -> tuple[str, int]:
+    def destination(self) -> tuple[str, int]:
         return self.topic.name, self.commands[0][3] % self.topic.partitions
 
 
@@ -150,7 +150,9 @@ class RedisBroker(Broker):
         self._members: dict[bytes, RedisMember] = {}  # by name
         self._groups: dict[str, bytes] = {}  # of each topic, as the server has last named them
         self._turns: Counter[str] = Counter()  # of the messages without a key, by topic
-        self._waiting: dict[tuple[str, int], deque[_Sending]] = {}  # for room in a partition
+        self._waiting: dict[
+            tuple[str, int], deque[_OutgoingMessage]
+        ] = {}  # for room in a partition
         self._senders: dict[bytes, Any] = {}  # of messages that this process has published
         self._unread: set[str] = set()  # full topics without an agent, of which the log has told
         self._number = 0
@@ -238,19 +240,19 @@ class RedisBroker(Broker):
             topic, message, key, sender, self.capacity, self._overflow, partition
         )
         stored: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        sending = _Sending(topic, message, commands, stored)
-        if self._waiting and sending.place in self._waiting:
-            self._waiting[sending.place].append(sending)
+        sending = _OutgoingMessage(topic, message, commands, stored)
+        if self._waiting and sending.destination in self._waiting:
+            self._waiting[sending.destination].append(sending)
         else:
             self._send(sending, 0)
         return self._heard(stored) if topic.compact else stored
 
-    def _send(self, sending: _Sending, attempts: int) -> None:
+    def _send(self, sending: _OutgoingMessage, attempts: int) -> None:
         """Send a message; *attempts* is 0, or counts from 1 for the first of those that wait."""
         call = self.session.call(*sending.commands, adds=True)
         call.add_done_callback(partial(self._sent, sending, attempts))
 
-    def _sent(self, sending: _Sending, attempts: int, call: asyncio.Future[Any]) -> None:
+    def _sent(self, sending: _OutgoingMessage, attempts: int, call: asyncio.Future[Any]) -> None:
         topic, message, _, stored = sending
         try:
             entry = self.outcome(topic, self.capacity, call.result(), attempts)
@@ -262,21 +264,25 @@ class RedisBroker(Broker):
             if not stored.done():
                 stored.set_exception(error)
         if not (attempts or stored.done()):
-            self._waiting.setdefault(sending.place, deque()).append(sending)
-        if self._waiting and (line := self._waiting.get(sending.place)) and line[0] is sending:
+            self._waiting.setdefault(sending.destination, deque()).append(sending)
+        if (
+            self._waiting
+            and (line := self._waiting.get(sending.destination))
+            and line[0] is sending
+        ):
             pause = 0 if stored.done() else min(FULL_PAUSE, 0.005 * (1 + attempts**2))
-            stored.get_loop().call_later(pause, self._send_first, sending.place, attempts + 1)
+            stored.get_loop().call_later(pause, self._send_first, sending.destination, attempts + 1)
 
-    def _send_first(self, place: tuple[str, int], attempts: int) -> None:
-        """Go on with the first message that still waits for room in a partition."""
-        line = self._waiting[place]
+    def _send_first(self, destination: tuple[str, int], attempts: int) -> None:
+        """Continue with the first message that still waits for room in a partition."""
+        line = self._waiting[destination]
         while line and line[0].stored.done():
             line.popleft()
             attempts = 1
         if line:
             self._send(line[0], attempts)
         else:
-            del self._waiting[place]
+            del self._waiting[destination]
 
     def publishing(
         self,
@@ -483,17 +489,17 @@ class RedisBroker(Broker):
     async def dead_letters(
         self, topic: str | None = None, group: str | None = None
     ) -> list[StoredDeadLetter]:
-        """List the messages that consumer groups and mailboxes have given up, the oldest first."""
+        """List the dead letters of consumer groups and mailboxes, the oldest first."""
         found: list[StoredDeadLetter] = []
         key, after = f"{self.session.prefix}dead-letters", "-"
         while page := (await self.session.call(("XRANGE", key, after, "+", "COUNT", 100)))[0]:
-            read, after = [read_letter(*entry) for entry in page], b"(" + page[-1][0]
+            read, after = [read_dead_letter(*entry) for entry in page], b"(" + page[-1][0]
             found += (it for it in read if topic in {None, it.topic} and group in {None, it.group})
         return found
 
     @override
     async def resend(self, dead_letter: StoredDeadLetter) -> bool:
-        """Move a dead letter to the end of its partition, for the group that gave it up alone."""
+        """Move a dead letter to the end of its partition, for its own group alone."""
         where = dead_letter.topic, dead_letter.partition, dead_letter.group, dead_letter.id
         (moved,) = await self.session.call(("resend", dead_letter.entry, *where), once=True)
         if moved is None:

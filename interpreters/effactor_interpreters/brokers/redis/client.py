@@ -4,8 +4,8 @@ The classes for Redis can be imported without msgspec, so that `help` works. Cre
 to install.
 
 An entry of a partition has one field: the key, with the message. If it was sent again, two more
-follow: the only group that is to handle it, and its first id. An entry of `dead-letters` has one
-field, the JSON of what is known about the message; then come the fields that it had in its
+follow: the only group that is to handle it, and its first id. An entry of `dead-dead_letters` has
+one field, the JSON of what is known about the message; then come the fields that it had in its
 partition. The server copies these, so they need not be understood.
 """
 
@@ -218,7 +218,7 @@ def read_entry(fields: list[bytes]) -> tuple[Any, Any]:
     return message, key
 
 
-def read_letter(entry: bytes, fields: list[bytes]) -> StoredDeadLetter:
+def read_dead_letter(entry: bytes, fields: list[bytes]) -> StoredDeadLetter:
     """Read an entry of the stream of dead letters."""
     message, key = read_entry(fields[2:4])
     if message is MALFORMED:

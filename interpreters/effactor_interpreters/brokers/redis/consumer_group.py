@@ -9,10 +9,10 @@ Redis keeps the offsets, the pending entries, and how often each was delivered.
 - **Dead or busy?** A process whose handler blocks the event loop is as silent as a dead one. But
   its kernel keeps its connections open. So a lease ends early only if the inbox of its process has
   expired, and its `Witness` is gone, too.
-- **Shares** only say who tries. Members attend a few times within the session timeout, and the
-  server divides the partitions among those that have. A message wakes one member of each group, so
-  its cost does not depend on their number. A member that is stuck for a lease steps back by itself,
-  and one that does not attend is struck off. Each change wakes all, to learn their shares.
+- **Shares** only say who tries. Members send a few heartbeats within the session timeout, and
+  the server divides the partitions among those that have. A message wakes one member of each group,
+  so its cost does not depend on their number. A member that is stuck for a lease steps back by
+  itself, and one without heartbeats is removed. Each change wakes all, to learn their shares.
 - **Attempts.** What a member has left goes to the consumer "-", and comes one by one. Only its
   first entry keeps its count, so a message that kills processes uses up no attempts of its
   neighbours.
@@ -26,7 +26,7 @@ that is in time and has no outputs is not fenced: that a message was handled is 
 What was rejected:
 
 - One value for the state of a group, changed by compare-and-set: each message woke all members.
-- A blocking `XREADGROUP`: it cannot be limited in bytes, and a paused process would go on reading.
+- A blocking `XREADGROUP`: it cannot be limited in bytes, and a paused process would keep reading.
 - Letting outputs wait for room: agents whose outputs lead back to them would wait for ever.
   Outputs exceed the capacity instead, and slow their member down.
 """
@@ -57,7 +57,7 @@ TEMPORARY: Final = "~"
 """Begins the name of a group that the server removes when the processes of its members are gone."""
 
 _KEPT: Final = 100_000
-"""Bytes of a partition after which a member deletes what is handled, without waiting to attend."""
+"""Bytes of a partition after which a member deletes what is handled, before its next heartbeat."""
 
 _SLOW: Final = 1.0
 """Seconds for which a member takes nothing after its outputs have exceeded a capacity."""
@@ -77,11 +77,11 @@ class Publication(NamedTuple):
 
 
 @dataclass(eq=False, slots=True)
-class _Partition:
+class _PartitionState:
     """What a member knows of a partition. Times are those of the event loop."""
 
     number: int
-    news: int = maxsize  # the place up to which there may be messages; 0 if there are none
+    news: int = maxsize  # the offset up to which there may be messages; 0 if there are none
     not_before: float = 0.0  # when to try again
     last: bytes = b"0-0"  # the last entry that this member has read
     lease: int = 0  # its number stays until another member has read something
@@ -146,17 +146,17 @@ class RedisMember:
         self._topic: Topic[Any] = topic
         self._group = str(subscription.group)
         self._clock = asyncio.get_running_loop().time
-        # For so long attending counts: with a short lease, others need not wait for the session
+        # For so long a heartbeat counts: with a short lease, others need not wait for the session
         # timeout.
         self._span = min(session.session_timeout, max(self._lease, session.session_timeout / 4))
-        self._partitions: list[_Partition] = []  # known when it has attended
-        self._share: deque[_Partition] = deque()  # in the order in which they are tried
+        self._partitions: list[_PartitionState] = []  # known after the first heartbeat
+        self._share: deque[_PartitionState] = deque()  # in the order in which they are tried
         self._ready: Batch | None = None
         self._error: Exception | None = None
         self._wants = self._ahead = False  # whether it waits for messages, and for which
-        self._attends_at = self._listed_until = self._slow_until = 0.0
+        self._next_heartbeat = self._listed_until = self._slow_until = 0.0
         self._active_until = self._clock() + self._lease
-        self._attended = 0  # the time of the server then
+        self._heartbeat_time = 0  # the time of the server at the last heartbeat
         self.leaves: str = ""  # "leaves" or "ends", as soon as it does
         self._changed = asyncio.Event()
         self.task: Final = asyncio.create_task(
@@ -180,7 +180,7 @@ class RedisMember:
         return None
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
-        """Say how many messages have been handled; return whether to go on with the others."""
+        """Say how many messages have been handled; return whether to continue with the others."""
         partition, now = self._of(batch), self._clock()
         if id(batch) not in partition.batches:
             for output in outputs:
@@ -212,7 +212,7 @@ class RedisMember:
         return Output(Publication(self._topic, [command], len))
 
     def count_attempt(self, batch: Batch, number: int) -> Output:
-        """Return the output that counts another try of a message, as Redis does a delivery."""
+        """Return the output that counts another attempt of a message, as Redis does a delivery."""
         held = self._of(batch).batches.get(id(batch))
         stream = f"{self._session.prefix}topic:{batch.topic}:{batch.partition}"
         command = "XCLAIM", stream, self._group, self.name, 0, held and held[1][number]
@@ -225,13 +225,13 @@ class RedisMember:
             partition.has_begun &= is_tried
         self._changed.set()
 
-    def woken(self, partition: bytes = b"", place: bytes = b"") -> None:
+    def woken(self, partition: bytes = b"", offset: bytes = b"") -> None:
         """Learn of a message; without arguments, that anything may have changed."""
         if partition and int(partition) < len(self._partitions):
             found = self._partitions[int(partition)]
-            found.news = max(found.news, int(place))
+            found.news = max(found.news, int(offset))
         else:
-            self._attends_at = 0.0
+            self._next_heartbeat = 0.0
             for each in self._partitions:
                 each.news, each.not_before = maxsize, 0.0
         self._changed.set()
@@ -242,10 +242,10 @@ class RedisMember:
             each.is_due |= bool(each.open)
         self.woken()
 
-    def _of(self, batch: Batch) -> _Partition:
+    def _of(self, batch: Batch) -> _PartitionState:
         return self._partitions[batch.partition]
 
-    def _has_time(self, partition: _Partition) -> bool:
+    def _has_time(self, partition: _PartitionState) -> bool:
         """Tell whether another message may begin: so quick ones never overlap those of others."""
         return partition.until - self._clock() >= self._lease / 2
 
@@ -260,8 +260,8 @@ class RedisMember:
             try:
                 due = await self._turn()
             except Exception as error:
-                self._attends_at = self._clock() + self._span / 3
-                due = inf if self.leaves else self._attends_at
+                self._next_heartbeat = self._clock() + self._span / 3
+                due = inf if self.leaves else self._next_heartbeat
                 if self._wants and not self.leaves:  # `take` raises it; the next one tries again
                     self._wants, self._error = False, error
                     self._wake()
@@ -279,14 +279,14 @@ class RedisMember:
         """Do what is due; return when the next turn is, or infinity after the last one."""
         leaves = self.leaves
         for partition in self._partitions:
-            # Not before the consumer has gone on: a handler may still have the first entry.
+            # Not before the consumer has continued: a handler may still have the first entry.
             gives_back = partition.open and (leaves or (partition.has_stopped and self._wants))
             if partition.is_due or gives_back:
                 await self._report(partition, gives_back=bool(gives_back))
         now = self._clock()
         is_active = self._wants or now < self._active_until
-        if leaves or now >= self._attends_at or (self._share and not is_active):
-            await self._attend(leaves or ("active" if is_active else "stuck"))
+        if leaves or now >= self._next_heartbeat or (self._share and not is_active):
+            await self._send_heartbeat(leaves or ("active" if is_active else "stuck"))
         if leaves:
             return inf
         due = inf if self._wants or not self._share else self._active_until
@@ -297,31 +297,31 @@ class RedisMember:
                 if start <= now and not (partition.is_due or partition.has_stopped):
                     await self._read(partition)
                     break
-        return min(due, self._attends_at)
+        return min(due, self._next_heartbeat)
 
-    async def _attend(self, state: str) -> None:
+    async def _send_heartbeat(self, state: str) -> None:
         """Say that this member is there, or leaves, and learn its share."""
         topic, sent = self._topic, self._clock()
-        self._attends_at = sent + self._span / 3
+        self._next_heartbeat = sent + self._span / 3
         how = self._group, self.name, state, round(1000 * self._span)
         forgets = [command for each in self._partitions for command in self._forget(each, 1)]
-        attend = "attend", topic.name, partitions_of(topic), *how
-        (count, self._attended, *share), *_ = await self._session.call(attend, *forgets)
+        heartbeat = "heartbeat", topic.name, partitions_of(topic), *how
+        (count, self._heartbeat_time, *share), *_ = await self._session.call(heartbeat, *forgets)
         if int(count) != topic.partitions and not (self.leaves or topic.external):
             raise wrong_partitions(topic, int(count))
-        self._partitions += map(_Partition, range(len(self._partitions), int(count)))
+        self._partitions += map(_PartitionState, range(len(self._partitions), int(count)))
         self._listed_until = sent + self._span
         if set(share) != {each.number for each in self._share}:
             self._share = deque(each for each in self._partitions if each.number in share)
 
-    def _forget(self, partition: _Partition, least: int) -> list[tuple[Any, ...]]:
+    def _forget(self, partition: _PartitionState, least: int) -> list[tuple[Any, ...]]:
         """Return the command that deletes handled entries, if there may be so many bytes."""
         if partition.kept < least:
             return []
         partition.kept = int(bool(partition.open))
         return [("forget", self._topic.name, partition.number)]
 
-    async def _read(self, partition: _Partition) -> None:
+    async def _read(self, partition: _PartitionState) -> None:
         """Take the next messages of a partition, unless another member has its lease."""
         sent, news, after = self._clock(), partition.news, next(reversed(partition.open), b"")
         partition.news = 0
@@ -345,11 +345,11 @@ class RedisMember:
         self._share.append(partition)
         if not after:
             partition.has_begun = False
-            partition.lease = max(lease or self._attended, partition.lease + 1)
+            partition.lease = max(lease or self._heartbeat_time, partition.lease + 1)
         names = [name for name, _ in entries]
-        places, ids = zip(*(map(int, name.split(b"-")) for name in names), strict=True)
+        offsets, ids = zip(*(map(int, name.split(b"-")) for name in names), strict=True)
         messages = [read_entry(fields) for _, fields in entries]
-        batch = Batch(where[0], where[1], places[0] - 1, messages, attempts, partition.lease, ids)
+        batch = Batch(where[0], where[1], offsets[0] - 1, messages, attempts, partition.lease, ids)
         partition.batches[id(batch)] = batch, names
         partition.open |= dict.fromkeys(names)
         partition.last, partition.until = names[-1], sent + self._lease
@@ -357,7 +357,7 @@ class RedisMember:
         self._ready, self._wants = batch, False
         self._wake()
 
-    async def _report(self, partition: _Partition, *, gives_back: bool) -> None:
+    async def _report(self, partition: _PartitionState, *, gives_back: bool) -> None:
         """Acknowledge what is handled, with its outputs; renew the lease, or give it back."""
         sent, handled, outputs = self._clock(), partition.handled[:], partition.outputs[:]
         where = f"{self._session.prefix}topic:{self._topic.name}:{partition.number}", self._group

@@ -52,7 +52,7 @@ class Presence:
             self._until, self._timer = until, loop.call_at(until, self._expire)
 
     def end(self) -> None:
-        """Give up the lease, without calling the expirations."""
+        """Release the lease, without calling the expirations."""
         self._until = -inf
         if self._timer is not None:
             self._timer.cancel()
@@ -91,7 +91,7 @@ class ProcessInbox:
     def begin(self) -> tuple[Any, ...]:
         """Return the command that creates the stream. What the old one had is lost.
 
-        Its numbers go on, because the clock of another server may be behind.
+        Its numbers continue, because the clock of another server may be behind.
         """
         while self._waiting:
             self._wake_first()

@@ -158,7 +158,7 @@ def _from_lua(value: Any, *, json: bool = False) -> Any:
         return int(value)
     if json and not len(value):
         return {name.decode(): _from_lua(each, json=json) for name, each in value.items()}
-    return [_from_lua(value[place], json=json) for place in range(1, len(value) + 1)]
+    return [_from_lua(value[index], json=json) for index in range(1, len(value) + 1)]
 
 
 @final
@@ -191,7 +191,7 @@ class ModelClient:
         is_late = False
         while True:
             self._check()
-            session_timeout = None
+            timeout = None
             if self._commands:
                 if self._server.failing is not None:
                     is_done, self._server.failing = self._server.failing, None
@@ -206,11 +206,11 @@ class ModelClient:
                     self._commands.popleft()
                     await self._travel()
                     return reply
-                session_timeout = command[command.index("BLOCK") + 1] / 1000
+                timeout = command[command.index("BLOCK") + 1] / 1000
                 self.stream = _to_bytes(command[-2])
             self.changed.clear()
             try:
-                async with asyncio.timeout(session_timeout):
+                async with asyncio.timeout(timeout):
                     await self.changed.wait()
             except TimeoutError:
                 is_late = True
@@ -237,7 +237,7 @@ class ModelClient:
         self.lose()
 
 
-class _Group:
+class _ModelGroup:
     """A consumer group of a stream."""
 
     def __init__(self, last: _Number) -> None:
@@ -245,13 +245,13 @@ class _Group:
         self.pending: dict[_Number, tuple[bytes, float, int]] = {}  # with whom, since, how often
 
 
-class _Stream:
+class _ModelStream:
     """A stream."""
 
     def __init__(self) -> None:
         self.entries: dict[_Number, list[bytes]] = {}
         self.last: _Number = (0, 0)
-        self.groups: dict[bytes, _Group] = {}
+        self.groups: dict[bytes, _ModelGroup] = {}
 
 
 def _number(text: bytes, number: int = 0) -> _Number:
@@ -286,7 +286,7 @@ class _Keys:
 
     def _put(self, key: bytes, value: Any) -> None:
         """Keep a value; one that is empty is no value."""
-        if value or isinstance(value, _Stream):
+        if value or isinstance(value, _ModelStream):
             self._values[key] = value
         else:
             self.do_del(key)
@@ -377,7 +377,7 @@ class _Keys:
             if not self.do_exists(key):
                 return None
             arguments = arguments[1:]
-        stream: _Stream = self._get(key, _Stream)
+        stream: _ModelStream = self._get(key, _ModelStream)
         following = max((int(self.now * 1000), 0), (stream.last[0], stream.last[1] + 1))
         number = following if arguments[0] == b"*" else _number(arguments[0])
         if number <= stream.last:
@@ -388,19 +388,23 @@ class _Keys:
         return b"%d-%d" % number
 
     def do_xlen(self, key: bytes) -> int:
-        return len(self._get(key, _Stream).entries)
+        return len(self._get(key, _ModelStream).entries)
 
     def do_xrange(self, key: bytes, first: bytes, last: bytes, *count: bytes) -> list[Any]:
-        least, most, entries = _number(first), _number(last, _LAST), self._get(key, _Stream).entries
+        least, most, entries = (
+            _number(first),
+            _number(last, _LAST),
+            self._get(key, _ModelStream).entries,
+        )
         found = ([b"%d-%d" % at, fields] for at, fields in entries.items() if least <= at <= most)
         return list(islice(found, int(count[1]) if count else None))
 
     def do_xdel(self, key: bytes, *numbers: bytes) -> int:
-        entries = self._get(key, _Stream).entries
+        entries = self._get(key, _ModelStream).entries
         return sum(entries.pop(_number(number), None) is not None for number in numbers)
 
     def do_xtrim(self, key: bytes, _: bytes, least: bytes) -> int:
-        entries = self._get(key, _Stream).entries
+        entries = self._get(key, _ModelStream).entries
         gone = [number for number in entries if number < _number(least)]
         for number in gone:
             del entries[number]
@@ -413,23 +417,23 @@ class _Keys:
 
     # ------------------------------------------------------------ consumer groups
 
-    def _group(self, key: bytes, name: bytes) -> _Group:
-        groups: dict[bytes, _Group] = self._get(key, _Stream).groups
+    def _group(self, key: bytes, name: bytes) -> _ModelGroup:
+        groups: dict[bytes, _ModelGroup] = self._get(key, _ModelStream).groups
         if name not in groups:
             raise CommandFailed("NOGROUP No such key or consumer group")
         return groups[name]
 
     def do_xgroup(self, what: bytes, key: bytes, name: bytes, *arguments: bytes) -> None:
         """Consumers are not modelled: the script deletes only those without pending entries."""
-        stream: _Stream = self._get(key, _Stream)
+        stream: _ModelStream = self._get(key, _ModelStream)
         if what == b"CREATE":
-            stream.groups[name] = _Group(stream.last if arguments[0] == b"$" else (0, 0))
+            stream.groups[name] = _ModelGroup(stream.last if arguments[0] == b"$" else (0, 0))
             self._put(key, stream)
         elif what == b"DESTROY":
             stream.groups.pop(name, None)
 
     def do_xinfo(self, _: bytes, key: bytes) -> list[Any]:
-        groups = self._get(key, _Stream).groups.items()
+        groups = self._get(key, _ModelStream).groups.items()
         return [[0, name, 0, 0, 0, len(it.pending), 0, b"%d-%d" % it.last] for name, it in groups]
 
     def do_xreadgroup(self, _: bytes, name: bytes, consumer: bytes, *rest: bytes) -> Any:
@@ -449,7 +453,7 @@ class _Keys:
         ][: int(rest[0])]
 
     def do_xack(self, key: bytes, name: bytes, *entries: bytes) -> None:
-        for entry in entries if name in self._get(key, _Stream).groups else ():
+        for entry in entries if name in self._get(key, _ModelStream).groups else ():
             self._group(key, name).pending.pop(_number(entry), None)
 
     def do_xclaim(self, key: bytes, name: bytes, consumer: bytes, *rest: bytes) -> list[Any]:

@@ -86,7 +86,7 @@ end
 -- The hash of a topic has `partitions`; `state`, its groups with their members; `groups`, the time
 -- when it began and their names; `quiet`, if it has no other subscribers; `id`, that of its last
 -- entry; `awaits`, if it has entries for the first group of an app; and for each partition N: N,
--- the place of its last entry; `floor:N`, a place before its first one; `wake:N`, the member of
+-- the offset of its last entry; `floor:N`, an offset before its first one; `wake:N`, the member of
 -- each group whose share it is.
 
 local time
@@ -130,8 +130,8 @@ function own.forget(topic, partition, is_full)
   if awaits and not (is_full and is_read(topic, stream)) then return '~' end
   for _, group in ipairs(try('XINFO', 'GROUPS', stream)) do
     local first = group[6] > 0 and redis.call('XPENDING', stream, group[2], '-', '+', 1)[1][1]
-    local place, id = string.match(first or group[8], '(%d+)-(%d+)')
-    local needed = {tonumber(place), id + (first and 0 or 1), group[2]}
+    local offset, id = string.match(first or group[8], '(%d+)-(%d+)')
+    local needed = {tonumber(offset), id + (first and 0 or 1), group[2]}
     if not least or needed[1] < least[1] or needed[1] == least[1] and needed[2] < least[2] then
       least = needed
     end
@@ -246,7 +246,7 @@ end
 
 -- Note that a member is "active" or "stuck", or that it "leaves" or "ends" its group. Return the
 -- number of partitions, the time, and its share.
-function own.attend(topic, partitions, name, member, how, span)
+function own.heartbeat(topic, partitions, name, member, how, span)
   local state, time = state_of(topic), microseconds()
   local now = math.floor(time / 1000)
   local group, result = group_of(topic, state, partitions, name, now), {state.partitions, time}
@@ -282,7 +282,7 @@ function own.remove(topic, name)
   return group and #group.members
 end
 
--- List the groups of a topic, or of all, that no member has attended for so many milliseconds.
+-- List the groups of a topic, or of all, that have had no heartbeat for so many milliseconds.
 function own.groups(only, least)
   local found = {}
   for _, topic in ipairs(only ~= '' and {only} or redis.call('SMEMBERS', prefix .. 'topics')) do
@@ -290,11 +290,11 @@ function own.groups(only, least)
     for _, group in ipairs(state.groups) do
       local idle, behind, ends = group.members[1] and 0 or math.max(0, now - group.seen), {}, {}
       for number = 0, idle >= tonumber(least) and state.partitions - 1 or -1 do
-        local stream, place = key_of(topic, number), redis.call('HGET', key_of(topic), number) or 0
+        local stream, offset = key_of(topic, number), redis.call('HGET', key_of(topic), number) or 0
         local _, about = find(try('XINFO', 'GROUPS', stream), group.name, 2)
-        local count = about and place - about[8]:match('%d+') + about[6] or 0
+        local count = about and offset - about[8]:match('%d+') + about[6] or 0
         behind[number + 1] = math.max(0, math.min(count, redis.call('XLEN', stream)))
-        ends[number + 1] = tonumber(place)
+        ends[number + 1] = tonumber(offset)
       end
       found[#found + 1] = {topic, group.name, #group.members, idle, behind, ends, names}
     end
@@ -331,10 +331,10 @@ local function is_dead(other)
   return not is_allowed or found[2] == 0
 end
 
--- Give a member entries up to a place. It has read up to `last`, and has those up to `after`, or
+-- Give a member entries up to an offset. It has read up to `last`, and has those up to `after`, or
 -- none. Return: milliseconds to wait; whether there may be more; the attempts of the first entry;
 -- if the partition has changed hands, the time; and the entries.
-function own.take(topic, partition, group, member, last, after, place)
+function own.take(topic, partition, group, member, last, after, offset)
   local stream, attempts, entries, bytes = key_of(topic, partition), 0, {}, 0
   local _, about = find(try('XINFO', 'GROUPS', stream), group, 2)
   if not about then
@@ -353,7 +353,7 @@ function own.take(topic, partition, group, member, last, after, place)
   elseif first and first[2] == '-' then
     attempts = first[4]
   elseif first then
-    -- Its own entries were lost on their way to it. Nobody is woken when a lease is given up.
+    -- Its own entries were lost on their way to it. Nobody is woken when a lease is released.
     local left = first[2] == member and 0 or (first[2]:match('%d+$') or 0) - first[3]
     if left > 0 and not is_dead(first[2]:match('^[^/]*')) then
       return {math.min(left, 20 + first[3] / 4), 1, 0, 0, {}}
@@ -375,7 +375,7 @@ function own.take(topic, partition, group, member, last, after, place)
     if entry then
       entries[#entries + 1], bytes = entry, bytes + #entry[2][1] + #entry[2][2]
       if first and after == '' then break end
-      if not first and entry[1]:match('%d+') - place >= 0 then has_more = 0 break end
+      if not first and entry[1]:match('%d+') - offset >= 0 then has_more = 0 break end
     end
   end
   local is_new = entries[1] and after == '' and (first or about[8] ~= last)
@@ -384,20 +384,20 @@ function own.take(topic, partition, group, member, last, after, place)
 end
 
 -- Add an entry to a partition, and wake who reads it. `at` has the fields `N`, `id` and `wake:N`.
--- The id follows the clock: if the server loses data, places are used again, and ids are not.
+-- The id follows the clock: if the server loses data, offsets are used again, and ids are not.
 local function append(topic, partition, at, ...)
-  local stream, place = key_of(topic, partition), (at[1] or 0) + 1
+  local stream, offset = key_of(topic, partition), (at[1] or 0) + 1
   local id = string.format('%.0f', math.max(microseconds(), (at[2] or 0) + 1))
-  if not pcall(redis.call, 'XADD', stream, place .. '-' .. id, ...) then
-    -- Somebody else has added an entry. Go on behind it.
+  if not pcall(redis.call, 'XADD', stream, offset .. '-' .. id, ...) then
+    -- Somebody else has added an entry. Continue behind it.
     local other = redis.call('XADD', stream, '*', '', '')
     redis.call('XDEL', stream, other)
-    place = other:match('%d+') + 1
-    redis.call('XADD', stream, place .. '-' .. id, ...)
+    offset = other:match('%d+') + 1
+    redis.call('XADD', stream, offset .. '-' .. id, ...)
   end
-  redis.call('HSET', key_of(topic), partition, place, 'id', id)
+  redis.call('HSET', key_of(topic), partition, offset, 'id', id)
   for member in string.gmatch(at[3] or '', '%S+') do
-    if not wake(member, partition, place) then tidy(topic) end
+    if not wake(member, partition, offset) then tidy(topic) end
   end
 end
 
@@ -488,8 +488,8 @@ end
 -- Copy an entry of a partition to the dead letters. It must come before the entry is deleted.
 function own.dead_letter(topic, partition, entry, about)
   local found = redis.call('XRANGE', key_of(topic, partition), entry, entry)[1]
-  local letters = prefix .. 'dead-letters'
-  return found and redis.call('XADD', letters, '*', 'about', about, unpack(found[2]))
+  local dead_letters = prefix .. 'dead-letters'
+  return found and redis.call('XADD', dead_letters, '*', 'about', about, unpack(found[2]))
 end
 
 -- Move a dead letter to its partition, for its group alone. Return 1; 0 if it is gone; false if the
@@ -542,9 +542,9 @@ if number ~= '' then
   is_full = not is_set and (string.find(tostring(found), 'OOM') or error(found))
   if is_full then found = redis.call('GETDEL', done) end
   local last = found and cmsgpack.unpack(found) or {0}
-  -- The batch was late, over a connection that its process has given up.
+  -- The batch was late, over a connection that its process has abandoned.
   if last[1] > kept[1] then return redis.call('SET', done, found, 'EX', 3600) end
-  for place = 2, #last do before[last[place][1]] = last[place][2] end
+  for index = 2, #last do before[last[index][1]] = last[index][2] end
 end
 
 local results, at = {}, 4

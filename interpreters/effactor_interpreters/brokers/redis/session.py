@@ -48,7 +48,7 @@ _SHORTEST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 2.0
 
 
-class _Call(NamedTuple):
+class _ScriptCall(NamedTuple):
     """A call of the script, and the arguments of `Session.call` that outlast its sending."""
 
     tag: bytes  # its number if it takes effect once, after "+" if it adds a message; or empty
@@ -64,7 +64,7 @@ class Session:
     """The connection of this process to a Redis server.
 
     Calls take effect in the order in which they are made. If the connection is lost, it is made
-    again, and the calls that have no result are sent again; the inbox goes on where it was.
+    again, and the calls that have no result are sent again; the inbox resumes where it was.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class Session:
         """Begin unconnected; the first call, or `start`, connects."""
         self.address: Final = address
         self.prefix: Final = prefix
-        self.place: Final = f"{address} {prefix}"  # the same for those who share keys
+        self.namespace: Final = f"{address} {prefix}"  # the same for those who share keys
         self.session_timeout: Final = session_timeout
         self.milliseconds: Final = round(1000 * session_timeout)  # as the server takes it
         self.process: Final = uuid4().hex  # the name of the inbox
@@ -81,11 +81,11 @@ class Session:
         self.renewals: Final[list[Callable[[], None]]] = []  # called when there is a new inbox
         self.reconnections: Final[list[Callable[[], None]]] = []  # called after each of them
         self.beats: Final[list[Callable[[], None]]] = []  # called a few times in this time
-        self.repeated: Final[dict[str, tuple[Any, ...]]] = {}  # with each sign of life, by key
+        self.repeated: Final[dict[str, tuple[Any, ...]]] = {}  # with each heartbeat, by key
         self.presence: Final = Presence(session_timeout)
         self.connect: Final = connect
-        self._queued: deque[_Call] = deque()
-        self._sent: list[_Call] = []  # the batch that is under way
+        self._queued: deque[_ScriptCall] = deque()
+        self._sent: list[_ScriptCall] = []  # the batch that is under way
         self._number = 0  # of the last call or batch that has one
         self._more: asyncio.Event  # of the event loop that it is used in
         self._tasks: list[asyncio.Task[None]] = []
@@ -93,7 +93,7 @@ class Session:
         self._lost = ""  # why there is no connection, as the log has said last
         self._next_beat = 0.0
         self._inboxes = 0  # how many there have been
-        self._is_heard = True  # whether the server has taken the last sign of life
+        self._is_heard = True  # whether the server has taken the last heartbeat
         self._beats_left: dict[Client, int] = {}  # until each connection counts as silent
         self._first_beats = 3  # for a first reply. It grows, so the largest message gets its time
 
@@ -134,7 +134,7 @@ class Session:
         for command in commands:
             parts += (len(command), *command)
         add = self._queued.appendleft if urgent else self._queued.append
-        add(_Call(tag, parts, size, read, future, volatile))
+        add(_ScriptCall(tag, parts, size, read, future, volatile))
         self._more.set()
         return future
 
@@ -218,23 +218,28 @@ class Session:
 
     async def _stay(self) -> None:
         """Stay connected, over one pair of connections after the other."""
-        clock, pause, hurry = asyncio.get_running_loop().time, _SHORTEST_PAUSE, CONNECTING
+        clock, pause, connect_timeout = asyncio.get_running_loop().time, _SHORTEST_PAUSE, CONNECTING
         while True:
             calls, entries, began = self.connect(), self.connect(), clock()
             try:
                 # While the lease can be saved, attempts are short, and follow each other closely.
-                async with asyncio.timeout(hurry if self.presence.is_valid else CONNECTING):
+                async with asyncio.timeout(
+                    connect_timeout if self.presence.is_valid else CONNECTING
+                ):
                     await calls.connect()
                     await entries.connect()
                     await self._greet(calls)
-                pause, hurry = _SHORTEST_PAUSE, self.session_timeout / 10 + 2 * (clock() - began)
+                pause, connect_timeout = (
+                    _SHORTEST_PAUSE,
+                    self.session_timeout / 10 + 2 * (clock() - began),
+                )
                 await self._use(calls, entries)
             except Exception as caught:
                 error = caught
             finally:
                 await calls.close()
                 await entries.close()
-            if not await self._goes_on(error):
+            if not await self._should_reconnect(error):
                 return
             await asyncio.sleep(
                 min(pause, self.session_timeout / 40) if self.presence.is_valid else pause
@@ -304,7 +309,7 @@ class Session:
             )
             _log.warning(text, self.address, policy)
 
-    async def _goes_on(self, error: Exception) -> bool:
+    async def _should_reconnect(self, error: Exception) -> bool:
         """Log that the connection is lost; or fail all calls, if there has never been one."""
         assert self._started is not None
         why = str(error) or "no response"
@@ -323,7 +328,7 @@ class Session:
         return True
 
     async def _use(self, calls: Client, entries: Client) -> NoReturn:
-        """Use two connections until one of them fails, and give signs of life."""
+        """Use two connections until one of them fails, and send heartbeats."""
         self._beats_left = dict.fromkeys((calls, entries), self._first_beats)
         tasks = [
             asyncio.create_task(self._talk(calls), name=f"to {self.address}"),
@@ -400,7 +405,7 @@ class Session:
             elif number:
                 raise results
 
-    def _end_call(self, call: _Call, result: Any) -> None:
+    def _end_call(self, call: _ScriptCall, result: Any) -> None:
         if call.future.done():
             return  # the caller does not wait any more
         try:

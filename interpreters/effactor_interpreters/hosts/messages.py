@@ -1,7 +1,7 @@
 """Messages over a link: their envelopes, streamed replies, and the refs of the other end.
 
 A home and its hosts have one tree of paths. A ref to an actor of another process is bound to a
-`Proxy`. A host sends all such mail to its home, and the home passes it on.
+`CellProxy`. A host sends all such messages to its home, and the home passes them on.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.errors import AskLost
 from effactor_interpreters.fibers.spans import Tracer
-from effactor_interpreters.hosts.link import Answer, Call, Link, Outcome
+from effactor_interpreters.hosts.calls import Answer, CallLink, Outcome, PendingCall
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.context.context import Tick
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 
 @final
-class Outlet:
+class RemoteOutlet:
     """Takes the place of a stream, or of the followers of a task, that the other end has."""
 
     produce: Any = produce
@@ -77,7 +77,7 @@ class Outlet:
             self.credits = given - (self._produced - before)
 
 
-class MailLink(Link):
+class MessageLink(CallLink):
     """A link that carries messages."""
 
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
@@ -109,10 +109,10 @@ class MailLink(Link):
             "has_token": token is not None,
             "stream": stream and (stream.credits, stream.follows),
             "trail": relay and relay.parent,
-            "has_span": envelope.is_handled,  # by a stand-in
+            "has_span": envelope.is_handled,  # by a proxy
             "is_traced": system.carrier.tracer is not None,
         }
-        number = self.call(Call(end, (stream, relay), envelope), *what, about)
+        number = self.call(PendingCall(end, (stream, relay), envelope), *what, about)
 
         def cancel(*, interrupts: bool) -> None:
             if number in self.calls:
@@ -144,8 +144,10 @@ class MailLink(Link):
         if about["timeout"] is not None:
             envelope.limit = envelope.sent + about["timeout"]
         if about["stream"] is not None:
-            envelope.stream = Outlet(answer, 0, about["stream"][0], follows=about["stream"][1])
-        envelope.trail = about["trail"] and about["trail"](Outlet(answer, 1, 1))
+            envelope.stream = RemoteOutlet(
+                answer, 0, about["stream"][0], follows=about["stream"][1]
+            )
+        envelope.trail = about["trail"] and about["trail"](RemoteOutlet(answer, 1, 1))
         answer.is_optional = about["kind"] != "ask"
         answer.interrupt = partial(_interrupt, answer, envelope)
         with acting(sender or cell):  # so a system that shuts down lets it in
@@ -226,7 +228,7 @@ def _options(about: dict[str, Any]) -> SendOptions:
 def _interrupt(
     answer: Answer, envelope: MessageEnvelope, reason: str | None, interrupts: bool, is_left: bool
 ) -> None:
-    """Cancel the handler of a message, whose end is the answer; or else withdraw the message."""
+    """Cancel the handler of a message, whose end is the answer; or else cancel the message."""
     if is_left and envelope.stream is not None:
         envelope.stream.closed = interrupts = True
     is_cancelled = envelope.is_handled and interrupts
@@ -240,12 +242,12 @@ def _interrupt(
 
 
 @final
-class Proxy(RemoteCell):
+class CellProxy(RemoteCell):
     """An actor at the other end of a link."""
 
     __slots__ = ("_link", "_target")
 
-    def __init__(self, link: MailLink, target: ActorRef[Any]) -> None:
+    def __init__(self, link: MessageLink, target: ActorRef[Any]) -> None:
         super().__init__(self._forward, link.system, f"/{link.system.name}{target.path}")
         self.ref: ActorRef[Any] = ActorRef(target.path, target.incarnation, self)
         self.mailbox: Any = deque()  # nothing waits here
@@ -277,7 +279,9 @@ class Proxy(RemoteCell):
                 "stop", self._target, item.mode, by.ref if isinstance(by, Cell) else None
             )
         elif isinstance(item, Tick):
-            self._link.call(Call(partial(self._ticked, item)), "tick", self._target, item.message)
+            self._link.call(
+                PendingCall(partial(self._ticked, item)), "tick", self._target, item.message
+            )
         else:
             super().accept(item)
 
@@ -292,7 +296,9 @@ class Proxy(RemoteCell):
         """Who waits for the actor's end; from its first use on, the other end reports that."""
         if self.cold_state_made is None:
             self.cold_state_made: ColdState | None = ColdState()
-            self.system.loop.call_soon(self._link.call, Call(self._ended), "join", self._target)
+            self.system.loop.call_soon(
+                self._link.call, PendingCall(self._ended), "join", self._target
+            )
         return self.cold_state_made
 
     def _ended(self, outcome: Outcome, reason: Any) -> None:

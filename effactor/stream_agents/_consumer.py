@@ -1,6 +1,6 @@
-"""`Intake`: receives the events of topics for one loop, and tracks which are handled.
+"""`EventConsumer`: receives the events of topics for one loop, and tracks which are handled.
 
-An intake is a member of a consumer group in each of its topics. It numbers the events from 1 as it
+A consumer is a member of a consumer group in each of its topics. It numbers the events from 1 as it
 takes them from their batches. Two counters say where it is: `handled <= taken`. The events between
 them are with the agent's function: one in a plain loop, several after a step such as a window.
 
@@ -11,7 +11,7 @@ What holds at all times:
 - What comes of an event is kept under its number. Its changes of tables count when it is handled.
   Their changelog entries, and what it publishes, go to the broker in the same call as its
   acknowledgement: both, or neither. After a failure, all of this is forgotten.
-- An ask gets one reply: a value, an error, or the reason why there is none (`Asks`). A reply is
+- An ask gets one reply: a value, an error, or the reason why there is none (`OpenAsks`). A reply is
   sent at once, not with the acknowledgement, so an event that comes again may be replied to again.
 - After a failure `taken` goes back to `handled`, and the function is called anew (`Attempts`).
   Events whose senders all got the error do not come again.
@@ -43,13 +43,13 @@ from effactor._quoting import quoted
 from effactor.errors import Undecodable
 from effactor.stream_agents._handling import (
     Changes,
-    Handling,
+    EventAttempt,
     Listed,
     agents_event,
     last_entries,
     origin_of,
 )
-from effactor.stream_agents._replies import Asks
+from effactor.stream_agents._replies import OpenAsks
 from effactor.stream_agents._timed_stores import TICK, UNKNOWN, keep_time
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
@@ -73,7 +73,7 @@ _QUICK: Final = 0.1
 class Taken(NamedTuple):
     """A batch of which some events are not acknowledged.
 
-    The events of an intake are numbered as they are taken: these are those from *start* to *end*.
+    The events of a consumer are numbered as they are taken: these are those from *start* to *end*.
     """
 
     member: Any  # the runtime's `Deliveries`
@@ -82,18 +82,18 @@ class Taken(NamedTuple):
     end: int = 0
 
     @property
-    def place(self) -> object:
+    def lease(self) -> object:
         """What the batches have in common that can be acknowledged together."""
         return self.member, self.batch.partition, self.batch.lease
 
 
 @final
-class Intake:
+class EventConsumer:
     """The events of an `AppTopic`, taken as a member of a consumer group.
 
     Args:
         group: Name of the group; None for one of its own, which ends with it.
-        kept: Whether it outlives the loops over it, because their code may fail and go on.
+        kept: Whether it outlives the loops over it, because their code may fail and continue.
         rules: The options `max_attempts` and `pause` of a `Subscription`.
     """
 
@@ -119,15 +119,17 @@ class Intake:
         self._origins: dict[str, str] = {}  # by topic, as they were at its last batch
 
         # The stages of `group_by` and `through`.
-        self.next: Intake | None = None  # which takes what is sent on from here
-        self.previous: Intake | None = None  # which sends events on to this one
-        self.merged: Final[dict[object, Intake]] = {}  # of the topics that an agent reads with this
+        self.next: EventConsumer | None = None  # which takes what is sent on from here
+        self.previous: EventConsumer | None = None  # which sends events on to this one
+        self.merged: Final[
+            dict[object, EventConsumer]
+        ] = {}  # of the topics that an agent reads with this
         self.sources: int = UNKNOWN if group and topic.topics[1:] else 1  # of each partition
         self.source: str = ""  # the partitions through which the last event has come, before these
 
         # Taking events.
         self.taken: int = 0  # how many events have been taken
-        self.event: Handling | None = None  # the one that was taken last
+        self.event: EventAttempt | None = None  # the one that was taken last
         self.listed: Final = Listed(self.system.loop, self._wake)
         self._aside: list[Taken] = []  # batches whose events have no numbers yet
         self._open: deque[Taken] = deque()  # the others, until they are acknowledged
@@ -136,8 +138,8 @@ class Intake:
 
         # Handling and acknowledging them.
         self.handled: int = 0  # how many events have been handled
-        self.asks: Final = Asks(topic)
-        self._events: deque[Handling] = deque()  # those that are not handled
+        self.asks: Final = OpenAsks(topic)
+        self._events: deque[EventAttempt] = deque()  # those that are not handled
         self._finishing = 0  # how many events are handled once the first of them is finished
         self._outputs: list[tuple[int, Output]] = []  # to be published, with their events' numbers
         self._due = 0.0  # when to acknowledge what has been handled
@@ -194,7 +196,7 @@ class Intake:
                 return taken
         while True:
             for each in self._aside:
-                if not self.listed.items or each.place == self._open[-1].place:
+                if not self.listed.items or each.lease == self._open[-1].lease:
                     self._aside = [other for other in self._aside if other is not each]
                     self._since, end = self._clock(), self.taken + len(each.batch.messages)
                     self._open.append(Taken(each.member, each.batch, self.taken, end))
@@ -244,12 +246,12 @@ class Intake:
         """Let this task handle what it has taken, up to the event of this number in a batch."""
         outer = None if self.is_kept else agents_event()
         if self._has_tables:
-            place, source = (member, batch, number), self.source + batch.topic
+            position, source = (member, batch, number), self.source + batch.topic
             now, origin = self.system.world.now(), self._origins[batch.topic]
-            event: Handling = Changes(message, now, place, source, origin)
+            event: EventAttempt = Changes(message, now, position, source, origin)
         else:
-            event = Handling()
-        event.intake, event.number, event.outer = self, self.taken, outer
+            event = EventAttempt()
+        event.consumer, event.number, event.outer = self, self.taken, outer
         carrier = self.system.carrier
         if carrier.tracer is not None and self.source != TICK:
             carried = getattr(batch.messages[number], "carried", None)
@@ -318,16 +320,16 @@ class Intake:
                 if self._has_more() or not self._is_due():
                     return
             self._begin(self.listed.last, *self.unhandled()[-1])
-            yield self.listed.end(hurries=bool(self._aside))
+            yield self.listed.end(is_due=bool(self._aside))
 
     def _is_due(self) -> bool:
         listed = self.listed
         if not listed.items:
             return False
         waiting = len(listed.items) + sum(len(each.batch.messages) for each in self._aside)
-        return listed.hurries or self._is_ending or waiting >= listed.size
+        return listed.is_due or self._is_ending or waiting >= listed.size
 
-    def reopened(self) -> Intake:
+    def reopened(self) -> EventConsumer:
         """Serve a new loop, which may take no lists. The event of the last loop is handled."""
         self.listed.size = 0
         if self.listed.items:
@@ -391,7 +393,7 @@ class Intake:
         while self._open and self.handled >= self._open[0].start + least:
             before = [self._open.popleft()]
             while self._open and self._open[0].start < self.handled:
-                if self._open[0].place != before[0].place:
+                if self._open[0].lease != before[0].lease:
                     break
                 before.append(self._open.popleft())
             member, batch, start, end = current = before.pop()
@@ -399,17 +401,17 @@ class Intake:
             outputs = last_entries([each for number, each in self._outputs if number <= last])
             self._outputs = [each for each in self._outputs if each[0] > last]
             # The last one first: those before it must not be acknowledged without the outputs.
-            goes_on = member.acknowledge(batch, last - start, outputs)
+            may_continue = member.acknowledge(batch, last - start, outputs)
             for each in before:
                 member.acknowledge(each.batch, len(each.batch.messages))
-            if goes_on:
+            if may_continue:
                 self._open.appendleft(current)
                 return
             if current is self._reading:
                 self._reading = None
             if last < end:  # another member gets the others, and all that follow them
-                self._aside = [each for each in self._aside if each.place != current.place]
-                self._open = deque(each for each in self._open if each.place != current.place)
+                self._aside = [each for each in self._aside if each.lease != current.lease]
+                self._open = deque(each for each in self._open if each.lease != current.lease)
                 if self.listed.items:
                     self.go_back()
 
@@ -435,7 +437,7 @@ class Intake:
         self.acknowledge(self.taken, at_once=True)
 
     def _forget(self, error: Exception | None = None) -> None:
-        self.listed.end(hurries=bool(self._aside))
+        self.listed.end(is_due=bool(self._aside))
         self._finishing = 0
         while self._events:
             (event := self._events.popleft()).forget()

@@ -1,4 +1,4 @@
-"""`Link`: numbered calls in both directions over one pipe.
+"""`CallLink`: numbered calls in both directions over one pipe.
 
 Invariants:
 
@@ -8,22 +8,11 @@ Invariants:
 * What is sent in one turn of the loop is one batch.
 
 Rejected: heartbeats, leases and reconnection. A link can only end, and the engine says when.
-
-`Copier`: pickles what travels over one link.
-
-* A ref travels as its path and incarnation, and the link of the other end binds it.
-* An error is pickled apart, so that one which cannot be rebuilt does not spoil its message.
-* A class of a script travels whole only until the other end has confirmed it. That is quicker, and
-  cloudpickle would replace the methods of the original with copies each time that it comes back.
 """
 
 from __future__ import annotations
 
-import io
 import pickle
-import traceback
-from contextlib import suppress
-from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
@@ -31,31 +20,27 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, fina
 
 from typing_extensions import override
 
-from effactor._arguments import imported
-from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef, Unbound, binding_of
-from effactor.actors._virtual import Address
-from effactor_interpreters.fibers.signals import note
+from effactor_interpreters.hosts.pickling import Copier
 from effactor_interpreters.runtime.messages.replies import Wait, settle
-from effactor_interpreters.runtime.streamed_replies.stream import END
 
 if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-    from effactor_interpreters.hosts.seam import Pipe
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.hosts.engine_interface import Pipe
     from effactor_interpreters.runtime.scheduling.turn import Waiter
     from effactor_interpreters.runtime.system.system import System
 
 Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
 """A reply; an error of the handler; an error that is not the actor's fault; the end of the pipe."""
 
-_GIVEN_UP: Final = None, False, True
+_ABANDONED: Final = None, False, True
 """How a call is cancelled: the reason of its token, whether it interrupts, and leaves a stream."""
 
 
 @dataclass(slots=True)
-class Call:
+class PendingCall:
     """A call that waits for its outcome."""
 
     end: Callable[[Outcome, Any], object]
@@ -74,10 +59,10 @@ class Answer(Wait):
 
     __slots__ = ("interrupt", "is_optional", "number", "outcome", "via")
 
-    def __init__(self, via: Link, number: int) -> None:
+    def __init__(self, via: CallLink, number: int) -> None:
         super().__init__(None, "a call")
         self.cell: Waiter | None = self
-        self.via: Link = via
+        self.via: CallLink = via
         self.number: int = number
         self.outcome: Outcome = "refused"  # if there is an error
         self.is_optional: bool = False  # whether None replaces a value that cannot travel
@@ -108,7 +93,7 @@ class Answer(Wait):
         """Return no link of a chain of asks: deadlocks across processes are not detected."""
 
 
-class Link:
+class CallLink:
     """One end of a pipe. The call `what` runs the method `do_<what>` of the other end."""
 
     sign: ClassVar[int] = 1  # keeps the numbers of the classes of the two ends apart
@@ -117,7 +102,7 @@ class Link:
         self.system: System = system
         self.pipe: Pipe | None = None  # until the host has started
         self.is_lost: bool = False
-        self.calls: dict[int, Call] = {}
+        self.calls: dict[int, PendingCall] = {}
         self.answers: dict[int, Answer] = {}
         self._copier = Copier(self)
         self._numbers = count(1)
@@ -127,7 +112,7 @@ class Link:
         """Bind a ref that has come from the other end."""
         raise NotImplementedError
 
-    def call(self, call: Call, *what: Any) -> int:
+    def call(self, call: PendingCall, *what: Any) -> int:
         """Make a call with a name and arguments, and return its number. It may end at once."""
         number = next(self._numbers)
         if self.is_lost:
@@ -143,7 +128,7 @@ class Link:
     async def ask(self, *what: Any) -> Any:
         """Make a call, and return its value or raise its error."""
         ended: asyncio.Future[tuple[Outcome, Any]] = self.system.loop.create_future()
-        self.call(Call(partial(keep, ended)), *what)
+        self.call(PendingCall(partial(keep, ended)), *what)
         outcome, value = await ended
         if outcome != "value":
             raise self.loss() if outcome == "lost" else value
@@ -156,7 +141,7 @@ class Link:
             if outcome in {"raised", "refused"}:
                 self.system.log.error("%s failed in another process", what[0], exc_info=error)
 
-        self.call(Call(end), *what)
+        self.call(PendingCall(end), *what)
 
     @staticmethod
     def loss() -> ConnectionError:
@@ -189,7 +174,7 @@ class Link:
             self.calls.pop(next(iter(self.calls))).end("lost", None)
         for answer in list(self.answers.values()):
             if answer.interrupt is not None:
-                answer.interrupt(*_GIVEN_UP)
+                answer.interrupt(*_ABANDONED)
             settle(answer)
 
     def _take(self, kind: Any, number: int, data: bytes) -> None:
@@ -201,7 +186,7 @@ class Link:
             try:
                 value = self._copier.load(data)
             except TypeError as error:
-                self.post("cancel", number, *_GIVEN_UP)
+                self.post("cancel", number, *_ABANDONED)
                 self.calls.pop(number).end("refused", error)
                 return
             if kind == "item":
@@ -226,128 +211,7 @@ class Link:
         self._copier.confirm(numbers)
 
     def do_cancel(self, _answer: Answer, number: int, *how: Any) -> None:
-        """Withdraw a message, or cancel its handler."""
+        """Cancel a message that waits, or its handler."""
         answer = self.answers.get(number)
         if answer is not None and answer.interrupt is not None:
             answer.interrupt(*how)
-
-
-_BASE: Final[Any] = imported(
-    "a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes"
-).Pickler
-_LOADING: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
-_WAY_OUT: Final = "send plain data, and create locks, files and connections in on_started"
-
-
-class Copier:
-    """Pickles and unpickles for one end of a link."""
-
-    def __init__(self, link: Link) -> None:
-        self.link: Link = link
-        self.classes: dict[int, Any] = {}  # by their numbers; one table for a simulated link
-        self.confirmed: dict[int, int] = {}  # the numbers that the other end knows, by `id`
-
-    def dump(self, value: Any, error: BaseException | None = None) -> bytes:
-        """Pickle a value, in which *error* is not pickled apart, or raise a TypeError."""
-        pickler = _Pickler(out := io.BytesIO())
-        pickler.copier, pickler.error, pickler.new = self, error, {}
-        try:
-            pickler.dump((value, pickler.new))  # which is filled by then
-        except Exception as why:
-            text = f"a value cannot be sent to another process: {quoted(why)}; {_WAY_OUT}"
-            raise TypeError(text) from None
-        return out.getvalue()
-
-    def load(self, data: bytes) -> Any:
-        """Unpickle a value, or raise a TypeError."""
-        outer = _LOADING.set(self)
-        try:
-            value, new = pickle.loads(data)  # noqa: S301 - a home and its hosts trust each other
-        except Exception as why:
-            raise TypeError(
-                f"a value from another process cannot be rebuilt: {quoted(why)}; its class must be "
-                "installed on both ends, and work with pickle"
-            ) from None
-        finally:
-            _LOADING.reset(outer)
-        if new:
-            self.classes |= new
-            self.confirm(list(new))
-            self.link.post("confirm", list(new))
-        return value
-
-    def confirm(self, numbers: list[int]) -> None:
-        """Learn that the other end has these classes."""
-        self.confirmed |= {id(self.classes[number]): number for number in numbers}
-
-
-def is_local_code(value: object) -> bool:
-    """Tell whether a value is a class that another process cannot import."""
-    return isinstance(value, type) and (value.__module__ == "__main__" or "<" in value.__qualname__)
-
-
-class _Pickler(_BASE):  # type: ignore[misc]  # cloudpickle has no types
-    copier: Copier
-    error: BaseException | None
-    new: dict[int, Any]
-
-    def reducer_override(self, value: Any) -> Any:
-        copier = self.copier
-        if type(value) is ActorRef:
-            return _reduced_ref(copier, value)
-        if value is END:
-            return _end, ()
-        if isinstance(value, BaseException) and value is not self.error:
-            return _error, _parts(copier, value)
-        if is_local_code(value):
-            number = copier.confirmed.get(id(value), id(value) * copier.link.sign)
-            copier.classes[number] = value
-            if hasattr(copier.link.pipe, "classes") or id(value) in copier.confirmed:
-                return _class, (number,)
-            self.new[number] = value
-        return super().reducer_override(value)  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-
-
-def _reduced_ref(copier: Copier, ref: ActorRef[Any]) -> Any:
-    bound, system = binding_of(ref), copier.link.system
-    if type(bound) is Address:
-        return ActorRef, (ref.path, None, bound)
-    if getattr(bound, "system", system) is not system:
-        raise TypeError(f"{ref!r} belongs to another system")
-    return NotImplemented if isinstance(bound, Unbound) else (_ref, (ref.path, ref.incarnation))
-
-
-def _parts(copier: Copier, error: BaseException) -> tuple[bytes, str, str]:
-    """Return the pickle of an error, which is empty if there is none, its text and traceback."""
-    data = b""
-    with suppress(TypeError):
-        data = copier.dump((error, error.args, error.__cause__), error)
-    told: Any = traceback.TracebackException.from_exception(error)
-    told.__notes__ = None  # they are in the pickle
-    where = "".join(told.format()) if error.__traceback__ else ""
-    return data, "".join(told.format_exception_only()).strip(), where
-
-
-def _error(data: bytes, text: str, where: str) -> BaseException:
-    error: BaseException
-    try:
-        # With `args`, because a constructor that builds the text has built it twice.
-        error, error.args, error.__cause__ = _LOADING.get().load(data)
-    except Exception:
-        error = RuntimeError(text)
-        note(error, "its class cannot be rebuilt in this process; give the class a __reduce__")
-    if where:
-        note(error, f"raised in another process:\n{where.rstrip()}")
-    return error
-
-
-def _ref(path: str, incarnation: int | None) -> ActorRef[Any]:
-    return _LOADING.get().link.bind(ActorRef(path, incarnation, Unbound(path)))
-
-
-def _class(number: int) -> Any:
-    return _LOADING.get().classes[number]
-
-
-def _end() -> Any:
-    return END

@@ -1,14 +1,14 @@
-"""The home's end: `StandIn`, the actor at home, and `Placement`, the hosts of one dispatcher.
+"""The home's end: `ActorProxy`, the actor at home, and `Placement`, the hosts of one dispatcher.
 
-A stand-in forwards each hook and message to the object on a host, and waits. So restarts, pools,
+A proxy forwards each hook and message to the object on a host, and waits. So restarts, pools,
 middleware, and virtual and persistent actors need no code for hosts.
 
 Invariants:
 
-* The object is made at the first hook of its stand-in, and removed when the stand-in ends. It is
+* The object is made at the first hook of its proxy, and removed when the proxy ends. It is
   made again only if its host is lost before it has started.
-* A handler has ended on its host before its stand-in takes the next message, also if it was
-  cancelled. A shutdown that is out of time leaves the stand-in behind, and kills the host.
+* A handler has ended on its host before its proxy takes the next message, also if it was
+  cancelled. A shutdown that is out of time leaves the proxy behind, and kills the host.
 * The loss of a host is one failure of each of its actors. The messages that were being handled are
   refused with `AskLost`, so that they are not supervised a second time.
 """
@@ -26,8 +26,8 @@ from effactor.actors._actor import Actor
 from effactor.actors._supervision import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
 from effactor_interpreters.fibers.carrying import using
-from effactor_interpreters.hosts.link import keep
-from effactor_interpreters.hosts.mail import MailLink, Proxy, follow
+from effactor_interpreters.hosts.calls import keep
+from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped, policy_of
 from effactor_interpreters.runtime.messages.system_messages import Failure
 from effactor_interpreters.runtime.scheduling.states import instance_of
@@ -37,8 +37,8 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef, HowToStop
     from effactor.actors._supervision import StopPolicy
-    from effactor_interpreters.hosts.link import Answer, Outcome
-    from effactor_interpreters.hosts.seam import Hosts
+    from effactor_interpreters.hosts.calls import Answer, Outcome
+    from effactor_interpreters.hosts.engine_interface import Hosts
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
 
@@ -55,16 +55,16 @@ class Placement:
         self._system, self._hosts = system, hosts
         self.size: int = hosts.size or system.world.cores()
         self.links: list[ToHost] = []
-        self._classes: dict[Any, type[StandIn]] = {}
+        self._classes: dict[Any, type[ActorProxy]] = {}
 
-    def stand_in(self, kind: Any) -> type[StandIn]:
-        """Return the class of the stand-ins for a class, or for a function that makes actors."""
+    def proxy_class(self, kind: Any) -> type[ActorProxy]:
+        """Return the class of the proxies for a class, or for a function that makes actors."""
         is_class = hasattr(kind, "__effactor_behavior__")
         title: str = getattr(kind, "__name__", "Actor").strip("<>")
         key = kind if is_class else title
         if key not in self._classes:
             kept = {name: getattr(kind, name) for name in _KEPT if hasattr(kind, name)}
-            made: Any = type(title, (StandIn,), kept)
+            made: Any = type(title, (ActorProxy,), kept)
             made.__effactor_placed__ = kind if is_class else Actor
             if hasattr(kind, "message_of"):
                 made.message_of = staticmethod(kind.message_of)
@@ -87,12 +87,12 @@ class Placement:
 
 
 @final
-class ToHost(MailLink):
+class ToHost(MessageLink):
     """The link to one host, from before its start to its end."""
 
     def __init__(self, system: System, hosts: Hosts) -> None:
         super().__init__(system)
-        self.residents: dict[str, StandIn] = {}  # by their paths
+        self.residents: dict[str, ActorProxy] = {}  # by their paths
         self._subscribers: dict[ActorRef[Any], Any] = {}  # the proxies of children on the host
         self._failure: BaseException | None = None
         self._first, self._is_greeted = _APART * next(system.dispatchers.numbers), False
@@ -136,8 +136,8 @@ class ToHost(MailLink):
             self.task.cancel()
         else:
             self.pipe.kill()
-        for stand_in in list(self.residents.values()):
-            stand_in.fail(self._failure or self.loss(), is_lost=True)
+        for proxy in list(self.residents.values()):
+            proxy.fail(self._failure or self.loss(), is_lost=True)
 
     @override
     def bind(self, ref: ActorRef[Any]) -> ActorRef[Any]:
@@ -147,8 +147,8 @@ class ToHost(MailLink):
         while path and link is None:  # a child is on the host of its parent
             path = path.rpartition("/")[0]
             actor = getattr(self.system.cells.get(path), "actor", None)
-            link = actor.link if isinstance(actor, StandIn) else None
-        return Proxy(link or self, ref).ref
+            link = actor.link if isinstance(actor, ActorProxy) else None
+        return CellProxy(link or self, ref).ref
 
     @override
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
@@ -159,9 +159,9 @@ class ToHost(MailLink):
         if path in self.residents:
             self.residents[path].fail(error)
 
-    def do_dead_letter(self, _answer: Answer, *letter: Any) -> None:
+    def do_dead_letter(self, _answer: Answer, *dead_letter: Any) -> None:
         """Keep a dead letter of the host."""
-        self.system.dead_letter(*letter)
+        self.system.dead_letter(*dead_letter)
 
     def do_publish(
         self, answer: Answer, trace: Any, by: Any, topic: Any, message: Any, key: Any, *more: Any
@@ -176,13 +176,13 @@ class ToHost(MailLink):
     def do_subscription(self, _answer: Answer, how: str, subscription: Any, ref: Any) -> None:
         """Subscribe or unsubscribe an actor."""
         cell = self.owner(ref)
-        if type(cell) is Proxy:
+        if type(cell) is CellProxy:
             cell = self._subscribers.setdefault(ref, cell)
         getattr(self.system.topics, how)(subscription, cell)
 
 
 @final
-class _Handling(asyncio.Future[tuple[Any, Any]]):
+class _RemoteHandler(asyncio.Future[tuple[Any, Any]]):
     """Waits for a handler on a host. To cancel it cancels that handler, and waits on."""
 
     interrupt: Callable[..., None]
@@ -195,7 +195,7 @@ class _Handling(asyncio.Future[tuple[Any, Any]]):
         return self.is_cancelled
 
 
-class StandIn(Actor[Any]):
+class ActorProxy(Actor[Any]):
     """The actor at home whose object is on a host. Its subclasses have the names of the actors."""
 
     envelopes: ClassVar[bool | None] = True
@@ -228,12 +228,12 @@ class StandIn(Actor[Any]):
         link = self.link = self._placement.choose()
         link.residents[cell.ref.path] = self
         await link.ready()
-        # An object of this path may be left, whose stand-in could not wait for its end.
+        # An object of this path may be left, whose proxy could not wait for its end.
         await link.ask("remove", cell.ref.path, "now")
         made = await link.ask("create", self._factory, cell.ref, self.context.parent, concurrency)
         kind, self._policy, subscriptions = made
         self._check_class(kind, front.configuration.props)
-        cell.actor.__class__ = self._placement.stand_in(kind)
+        cell.actor.__class__ = self._placement.proxy_class(kind)
         cell.adopt(self)
         if not front.configuration.knows_object:
             front.configuration.knows_object = True
@@ -288,10 +288,10 @@ class StandIn(Actor[Any]):
         finally:
             self._leave()
 
-    def __effactor_stop_children__(self, mode: HowToStop, *, hurries: bool = False) -> None:
+    def __effactor_stop_children__(self, mode: HowToStop, *, at_once: bool = False) -> None:
         """Learn how the children on the host are to stop, or that they must not finish."""
         self._mode = mode
-        if hurries and self.link is not None and self.link.pipe is not None:
+        if at_once and self.link is not None and self.link.pipe is not None:
             self.link.post("remove", self._own.ref.path, mode)
 
     def _leave(self) -> None:
@@ -315,7 +315,7 @@ class StandIn(Actor[Any]):
     @override
     async def on_receive(self, message: Any) -> Any:
         envelope: Any = self.context.message
-        cell, handling = self._own, _Handling(loop=self._own.system.loop)
+        cell, handling = self._own, _RemoteHandler(loop=self._own.system.loop)
         outcome: Outcome = "lost"
         value: Any = None
         if self.link is not None:
