@@ -41,7 +41,7 @@ def topics() -> None:
 
 @topics.group("dead-letters", no_args_is_help=False)
 def dead_letters() -> None:
-    """List, send again and drop the messages that groups and mailboxes have given up.
+    """List, send again and drop the dead letters of groups and mailboxes.
 
     TOPIC is the name of a topic or of a `RedisMailbox`, and ID the id of one message. Without them,
     all dead letters are meant. The commands do not import your code. Times are in UTC.
@@ -56,7 +56,7 @@ def list_letters(**choice: Any) -> None:
 
 @dead_letters.command(params=[*_CHOICE, _ALL])
 def resend(*, every: bool, **choice: Any) -> None:  # noqa: ARG001 - it is the default here
-    """Send dead letters again, each to the group that gave it up, and list them.
+    """Send dead letters again, each to its own group, and list them.
 
     \b
     effactor topics dead-letters resend orders --group billing

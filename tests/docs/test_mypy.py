@@ -120,13 +120,13 @@ class Llm(Effect[str]):
 
 
 @dataclass(frozen=True)
-class Mail(Effect[None]):
+class Email(Effect[None]):
     to: str
     text: str
 
 
-def greet(name: str) -> Program[str, Never, Llm | Mail]:
-    return perform(Llm(name)).tap(lambda text: perform(Mail(name, text)))
+def greet(name: str) -> Program[str, Never, Llm | Email]:
+    return perform(Llm(name)).tap(lambda text: perform(Email(name, text)))
 
 
 run_free(greet("Ada"))

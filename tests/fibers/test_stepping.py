@@ -99,8 +99,8 @@ def test_the_losers_request_is_withdrawn() -> None:
     stepping = step(race(free_ask(ref, 1), free_ask(ref, 2)))
     loser, winner = stepping.requests
     withdrawn: list[str] = []
-    loser.on_withdraw = lambda: withdrawn.append("loser")
-    winner.on_withdraw = lambda: withdrawn.append("winner")
+    loser.on_cancel = lambda: withdrawn.append("loser")
+    winner.on_cancel = lambda: withdrawn.append("winner")
     winner.answer("w")
     assert stepping.outcome == Succeeded("w")
     assert withdrawn == ["loser"]
@@ -168,7 +168,7 @@ def test_giving_up_closes_every_block_whatever_one_of_them_raises(raised: BaseEx
     assert log == ["second", "first"]
 
 
-def test_what_on_withdraw_raises_is_logged_and_the_interrupt_goes_on(
+def test_what_on_cancel_raises_is_logged_and_the_interrupt_goes_on(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     def broken() -> None:
@@ -176,11 +176,11 @@ def test_what_on_withdraw_raises_is_logged_and_the_interrupt_goes_on(
 
     stepping = step(race(free_ask(ref, 1), free_ask(ref, 2), free_ask(ref, 3)))
     winner, loser, other = stepping.requests
-    loser.on_withdraw = broken
+    loser.on_cancel = broken
     winner.answer("won")
     assert stepping.outcome == Succeeded("won")
     assert not other.is_open
-    assert "on_withdraw of <Request ask /a 2> raised" in caplog.text
+    assert "on_cancel of <Request ask /a 2> raised" in caplog.text
     assert "broken" in caplog.text
 
 

@@ -90,8 +90,8 @@ def on_hosts(body: Body) -> Callable[[Run], None]:
 
 def link_of(system: ActorSystem, path: str) -> Any:
     """Return the link to the host of an actor."""
-    stand_in: Any = system_of(system).cells[path].actor
-    return stand_in.link
+    proxy: Any = system_of(system).cells[path].actor
+    return proxy.link
 
 
 async def killer(

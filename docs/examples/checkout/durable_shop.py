@@ -1,6 +1,6 @@
 """Runs the checkout so that it survives a crash: `python durable_shop.py shop.db < orders.jsonl`.
 
-Kill the process at any time, and run the command again: each order goes on where it was. The
+Kill the process at any time, and run the command again: each order resumes where it was. The
 workflow and the handlers are those of `shop.py` and `shop_actors.py`.
 """
 

@@ -15,8 +15,8 @@ from rich.live import Live
 from effactor.agents import AgentRun, AgentSystem, TaskEvent
 from effactor.errors import ModelFailed
 from effactor.flow import Flow, agent, loop
+from fake_model import FakeModel
 from researchers import Answer, Assistant, Critic, FactChecker, Search, Writer, judge, settle
-from stand_in import StandIn
 from task_tree import TaskTree
 
 reviewed = agent(Writer).flat_map(agent(FactChecker).zip(agent(Critic))).map(judge)
@@ -61,7 +61,7 @@ def main() -> int:
     if (given.endpoint is None) != (given.model is None):
         parser.error("--endpoint and --model must be used together")
     if given.endpoint is None:
-        Assistant.model = StandIn(pause=0.01)
+        Assistant.model = FakeModel(pause=0.01)
     elif not given.endpoint.startswith(("http://", "https://")):
         parser.error(f"--endpoint must begin with http:// or https://, got {given.endpoint!r}")
     else:

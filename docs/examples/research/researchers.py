@@ -12,7 +12,7 @@ from typing_extensions import override
 from corpus import Corpus, Passage
 from effactor.agents import AgentActor, AgentCard, LanguageModel, ModelAgent, Task
 from effactor.flow import Continue, Done, LoopExhausted
-from stand_in import StandIn
+from fake_model import FakeModel
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class Search(AgentActor[str, Draft]):
 class Assistant(ModelAgent):
     """Base class of the agents that use the language model. `research.py --endpoint` changes it."""
 
-    model: LanguageModel | None = StandIn()
+    model: LanguageModel | None = FakeModel()
     real: ClassVar[Callable[[str], AgentActor[str, str]] | None] = None  # takes the system prompt
 
     @override

@@ -16,14 +16,14 @@ from broken import YAML, check_ends, failing_search, hanging_search, slow_search
 from effactor.agents import AgentSystem, ChatMessage, TaskEvent
 from effactor.flow import Registry, check, from_yaml
 from effactor.interpreters import Simulation, explore, simulate
+from fake_model import FakeModel
 from research import follow, main, research
 from researchers import Answer, Assistant, the_corpus
-from stand_in import StandIn
 
 
 @pytest.fixture(autouse=True)
-def _stand_in(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Assistant, "model", StandIn())
+def _fake_model(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Assistant, "model", FakeModel())
     monkeypatch.setattr(Assistant, "real", None)
 
 
@@ -160,7 +160,7 @@ class Interrupting:
 def test_ctrl_c_cancels_all_tasks_and_shows_this(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("research.StandIn", Interrupting)
+    monkeypatch.setattr("research.FakeModel", Interrupting)
     assert call(monkeypatch, "Who can declare war?") == 130
     shown = capsys.readouterr().out
     assert "├── ✓ Search  5 passages\n" in shown

@@ -60,7 +60,7 @@ async def post_order(order: Order, backend: BackendDep, response: Response) -> s
     try:
         async with asyncio.timeout(10):
             await backend.durable.run(buy(backend.payments, order), id=order.id)
-    except TimeoutError:  # the run goes on, and the same request joins it
+    except TimeoutError:  # the run continues, and the same request joins it
         response.status_code = 202
         return "pending"
     except ValueError as error:

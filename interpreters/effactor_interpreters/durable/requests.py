@@ -290,7 +290,7 @@ class Requests:
         self._new_steps[position] = DurableStep(position, key, operation, entry.text, trace)
         request.began = identity.name, self._run.event.at
         request.is_interruptible = class_of(operation) is not Tell
-        request.on_withdraw = partial(self._cancel_step, position)
+        request.on_cancel = partial(self._cancel_step, position)
 
     def _cancel_step(self, position: str) -> None:
         self._note_cancelled(self._open.pop(position).entry)
@@ -329,7 +329,7 @@ class Requests:
             self._note_cancelled(entry)
 
         request.began = timer.text, self._run.event.at
-        request.on_withdraw = cancel
+        request.on_cancel = cancel
 
     def _begin_wait(self, request: Request, branch: NumberedBranch) -> None:
         name: str = request.operation.name
@@ -343,7 +343,7 @@ class Requests:
             self._note_cancelled(entry)
 
         request.began = entry.name, self._run.event.at
-        request.on_withdraw = cancel
+        request.on_cancel = cancel
         self._deliver(name)
 
     def _close_wait(self, position: str, name: str) -> Request:

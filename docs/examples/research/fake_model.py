@@ -14,7 +14,7 @@ from effactor.agents import ChatMessage
 
 
 @dataclass(frozen=True)
-class StandIn:
+class FakeModel:
     pause: float = 0.0  # seconds before each word
 
     async def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
