@@ -19,15 +19,15 @@ from effactor._lazy import public_names
 imported("effactor.testing", "hypothesis", "Hypothesis", "testing")
 
 if TYPE_CHECKING:
+    from effactor_interpreters.testing.hypothesis_worlds import World, worlds
     from effactor_interpreters.testing.laws import check_laws
-    from effactor_interpreters.testing.worlds import World, worlds
 
 __all__ = ["World", "check_laws", "worlds"]
 
 if not TYPE_CHECKING:
     _HOMES = {
-        "World": "effactor_interpreters.testing.worlds",
+        "World": "effactor_interpreters.testing.hypothesis_worlds",
         "check_laws": "effactor_interpreters.testing.laws",
-        "worlds": "effactor_interpreters.testing.worlds",
+        "worlds": "effactor_interpreters.testing.hypothesis_worlds",
     }
     __getattr__, __dir__ = public_names(__name__, _HOMES)

@@ -11,7 +11,7 @@ from faults.programs import Add, electing
 from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
 from effactor.faults import minority_of
 from effactor.interpreters import Faults, explore, replay, simulate
-from effactor_interpreters.simulation.events.events import Event
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.faults.events import Cut, splits
 
 if TYPE_CHECKING:
@@ -47,9 +47,9 @@ def gossiping(number: int, sim: Simulation) -> int:
     return sum(sim.actor(ActorRef[Any].at(path)).heard for path in paths)
 
 
-def told(source: str, target: str) -> Event:
+def told(source: str, target: str) -> SimulatedEvent:
     """Make a message on its way."""
-    return Event((0, 0), (source, target), source, target, None)
+    return SimulatedEvent((0, 0), (source, target), source, target, None)
 
 
 def test_all_ways_to_part_a_few_actors_are_offered_if_they_hold_something_up() -> None:

@@ -270,7 +270,7 @@ class Shared:
         self.semaphore: Semaphore = Semaphore(1, name="s")
 
     def look(self, path: str) -> int | None:
-        """Look at an actor's value, whatever is going on."""
+        """Look at an actor's value, whatever is happening."""
         try:
             value: int | None = getattr(self.sim.actor(self.refs[path]), "value", None)
         except ActorNotFound:
@@ -396,8 +396,8 @@ def generated(
             for path in paths
             if path in sim.system.actors()
         ]
-        letters = sorted(f"{each.target} {each.message}" for each in sim.system.dead_letters)
-        outcomes.add(repr((came, seen, values, letters, shared.outside.number)))
+        dead_letters = sorted(f"{each.target} {each.message}" for each in sim.system.dead_letters)
+        outcomes.add(repr((came, seen, values, dead_letters, shared.outside.number)))
 
     return scenario
 

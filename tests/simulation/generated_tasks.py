@@ -1,4 +1,4 @@
-"""Small `async def` scenarios, made at random: their tasks wait, give up and are cancelled."""
+"""Small `async def` scenarios, made at random: their tasks wait, time out and are cancelled."""
 
 from __future__ import annotations
 

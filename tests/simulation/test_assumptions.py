@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 ORDERS = pytest.mark.parametrize("order", ["any", "asyncio"])
 
 
-class Impatient(asyncio.SelectorEventLoop):
+class SleeplessLoop(asyncio.SelectorEventLoop):
     """asyncio's own loop, on a clock that skips all waiting, for whole seconds."""
 
     def __init__(self) -> None:
@@ -51,7 +51,7 @@ class Impatient(asyncio.SelectorEventLoop):
 
 
 async def mixed(seed: int) -> list[str]:
-    """Let random tasks use much of asyncio, and list the order in which they went on."""
+    """Let random tasks use much of asyncio, and list the order in which they resumed."""
     log: list[str] = []
     loop, lock = asyncio.get_running_loop(), asyncio.Lock()
 
@@ -94,7 +94,7 @@ async def mixed(seed: int) -> list[str]:
 
 def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
     for seed in range(scaled(60)):
-        with asyncio.Runner(loop_factory=Impatient) as runner:
+        with asyncio.Runner(loop_factory=SleeplessLoop) as runner:
             expected = runner.run(mixed(seed))
         run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
         assert (run.error, run.value, run.recorded.widths) == (None, expected, []), seed
@@ -302,7 +302,7 @@ def test_a_decorator_does_not_turn_a_sleep_of_the_test_function_into_work() -> N
     assert explore(decorated).ok
 
 
-def test_a_late_sleep_ends_although_a_heartbeat_goes_on_for_ever() -> None:
+def test_a_late_sleep_ends_although_a_heartbeat_continues_for_ever() -> None:
     async def beat() -> None:
         while True:
             await slow(1)

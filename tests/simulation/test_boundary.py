@@ -405,7 +405,7 @@ def test_real_time_passes_only_while_another_thread_could_end_a_wait(
         return time.monotonic()
 
     assert in_a_handler(waits) == 3002
-    assert took == [2, threads.PATIENCE - 2, 0]
+    assert took == [2, threads.THREAD_TIMEOUT - 2, 0]
 
 
 def test_a_lock_made_in_a_simulation_is_a_lock_to_others() -> None:

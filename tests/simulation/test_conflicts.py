@@ -220,7 +220,7 @@ def test_two_calls_of_a_function_do_not_share_its_variables() -> None:
     assert "count" not in places(2)
 
 
-def test_another_tracer_goes_on_afterwards() -> None:
+def test_another_tracer_continues_afterwards() -> None:
     def trace(*_: object) -> None: ...
 
     before = sys.gettrace()

@@ -225,7 +225,7 @@ def at_random(seed: int) -> Body:
         refs: list[ActorRef[Any]] = [await system.spawn(Counter, f"c{n}") for n in range(3)]
 
         def script() -> list[tuple[str, int, float]]:
-            kinds = ("get", "put", "wait", "hop", "tell", "impatient", "sleep")
+            kinds = ("get", "put", "wait", "hop", "tell", "hasty", "sleep")
             return [
                 (draw.choice(kinds), draw.randrange(3), draw.randrange(1, 50) / 7)
                 for _ in range(draw.randrange(2, 7))
@@ -467,7 +467,7 @@ def test_what_a_live_network_lost_or_doubled_conforms_where_that_may_be(
 
 
 def test_a_parent_that_restarts_may_be_quicker_than_its_child_s_restart() -> None:
-    """Known: live, whoever asked goes on before the failed actor restarts; never here."""
+    """Known: live, whoever asked resumes before the failed actor restarts; never here."""
     with pytest.raises(NotConforming, match=r"/parent/child: stopped.*/parent/child: restarted"):
         conform(recorded(restarts, LIVE[0]), scenario_of(restarts))
 

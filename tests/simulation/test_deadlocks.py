@@ -43,7 +43,7 @@ def stuck(scenario: Callable[[Simulation], Any]) -> Deadlock:
 
 @program
 def after(first: Semaphore, then: Program[Any, Any]) -> Do[Any, Any]:
-    """Hold a permit, let others take theirs, and go on."""
+    """Hold a permit, let others take theirs, and resume."""
     return (yield from first.with_permit(free_sleep(1.0).then(then)))
 
 

@@ -214,15 +214,15 @@ def test_a_timer_that_beat_a_message_comes_with_a_hint() -> None:
         counter = sim.spawn(Counter, "counter")
 
         @program
-        def impatient() -> Do[int, AskFailed]:
+        def hasty() -> Do[int, AskFailed]:
             return (yield from free_ask(counter, Get(), timeout=5))
 
-        sim.run(impatient())
+        sim.run(hasty())
 
     failure = failure_of(scenario, max_delay=5)
     assert isinstance(failure.error, AskTimeout)
     text = failure.explain()
-    assert "the timeout of Get to /counter in impatient#1 expired before" in text
+    assert "the timeout of Get to /counter in hasty#1 expired before" in text
     assert "which was 5 s late\n" in text
     assert "explore with a smaller max_delay" in text
     assert explore(scenario).ok

@@ -70,7 +70,7 @@ def test_the_run_that_imports_is_equal_to_the_next(
     assert lazy.clocks()[:2] == pytest.approx((time.monotonic(),) * 2, abs=5)
 
 
-def test_the_simulation_goes_on_after_an_import_that_fails() -> None:
+def test_the_simulation_continues_after_an_import_that_fails() -> None:
     async def scenario() -> None:
         with pytest.raises(ImportError):
             importlib.import_module("lazy_module.missing")

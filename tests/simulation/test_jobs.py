@@ -16,7 +16,7 @@ import races
 
 from effactor.interpreters import Simulation, explore, replay
 from effactor_interpreters.simulation.exploration.processes import _merged, _Part  # pyright: ignore[reportPrivateUsage]
-from effactor_interpreters.simulation.exploration.search import Counted
+from effactor_interpreters.simulation.exploration.search_loop import Counted
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -43,14 +43,14 @@ class Slow(Actor[Put]):
             sum(range(100))
 
 
-def impatient(sim: Simulation) -> None:
+def hasty(sim: Simulation) -> None:
     slow = sim.spawn(Slow, "slow")
     sim.run(free_ask(slow, Put(1), timeout=1e-6))
 
 
 def test_slow_code_meets_no_timeout_without_a_delay() -> None:
-    assert explore(impatient, max_delay=0).ok
-    failure = explore(impatient, max_delay=math.inf).failure
+    assert explore(hasty, max_delay=0).ok
+    failure = explore(hasty, max_delay=math.inf).failure
     assert failure is not None
     assert isinstance(failure.error, AskTimeout)
 
@@ -85,7 +85,7 @@ async def slow_code_between_timers(system: ActorSystem) -> None:
     log = await system.spawn(Log, "log")
 
     @program
-    def patient() -> Do[None]:
+    def waiting() -> Do[None]:
         yield from free_sleep(1.0)
         yield from free_tell(log, Put(1))
 
@@ -95,7 +95,7 @@ async def slow_code_between_timers(system: ActorSystem) -> None:
         yield from free_sleep(0.5)  # until 1.1 live, and 0.5 where computing takes no time
         yield from free_tell(log, Put(2))
 
-    await system.run_free(gather([patient(), busy()]))
+    await system.run_free(gather([waiting(), busy()]))
     await log.ask(Put(3))
 
 

@@ -359,7 +359,7 @@ def test_linearizable_fails_with_the_history(strategy: str) -> None:
     assert verdict.exhausted or strategy == "portfolio"
 
 
-def test_a_check_that_gives_up_is_told_of_and_no_failure() -> None:
+def test_a_check_that_reaches_its_limit_is_told_of_and_no_failure() -> None:
     def scenario(sim: Simulation) -> None:
         ref = written(sim)
         sim.linearizable(models.register(0), limit=1, name="the register")

@@ -34,7 +34,7 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
-from effactor_interpreters.simulation.footprints.footprint import Footprint, Step
+from effactor_interpreters.simulation.footprints.footprint import Footprint, RunStep
 from effactor_interpreters.simulation.strategies import dpor
 from effactor_interpreters.simulation.strategies.races import HappensBefore
 
@@ -187,7 +187,7 @@ def late_reply_that_a_timeout_takes_back(sim: Simulation) -> object:
 
 
 def looked_at_after_an_early_timer(sim: Simulation) -> object:
-    """A timer may fire before the program begins whose end lets the scenario go on."""
+    """A timer may fire before the program begins whose end lets the scenario continue."""
     ref = sim.spawn(Node, "node")
     sim.run_all([free_tell(ref, Nap(3.0)), free_sleep(2.0)])
     return sim.actor(ref).value
@@ -213,7 +213,7 @@ def looked_at_dead_letters_backwards(sim: Simulation) -> object:
     """Their order is that of two programs."""
     ref = sim.spawn(Log, "log")
     sim.run_all([free_stop(ref), *(free_tell(ref, Add(n)) for n in (1, 2))])
-    return [letter.message for letter in reversed(sim.system.dead_letters)]
+    return [dead_letter.message for dead_letter in reversed(sim.system.dead_letters)]
 
 
 def looked_at_who_lives(sim: Simulation) -> object:
@@ -263,7 +263,7 @@ def looked_at_after_no_programs(sim: Simulation) -> object:
     return list(sim.actor(ref).numbers)
 
 
-def mail_for_a_sleeper_while_time_passes(sim: Simulation) -> object:
+def message_for_a_sleeper_while_time_passes(sim: Simulation) -> object:
     """What is sent before some time passes may arrive before it or after it."""
     sleeper, other = sim.spawn(Node, "sleeper"), sim.spawn(Node, "other")
     sim.run_all([free_tell(sleeper, Nap(5.0)), free_tell(other, Relay("/sleeper", 4))])
@@ -287,7 +287,7 @@ def restarted_if_it_has_not_stopped(sim: Simulation) -> object:
     [
         told_after_a_timeout,
         looked_at_after_no_programs,
-        mail_for_a_sleeper_while_time_passes,
+        message_for_a_sleeper_while_time_passes,
         restarted_if_it_has_not_stopped,
         watched_beside_an_actor,
         looked_for_dead_letters,
@@ -319,7 +319,7 @@ def test_dpor_comes_to_all_outcomes(scenario: Callable[[Simulation], object]) ->
 
 
 def test_dpor_sees_who_was_not_waited_for() -> None:
-    """The reply that an actor does not send any more could have come before its asker gave up."""
+    """The reply that an actor does not send any more could have come before its asker timed out."""
     found: dict[str, set[object]] = {"exhaustive": set(), "dpor": set()}
     for strategy, came in found.items():
 
@@ -404,7 +404,7 @@ def test_dpor_finds_a_race_beside_a_heartbeat() -> None:
 def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> None:
     """Two actors for ever ask each other in vain; `second` can begin at any time all the while."""
 
-    class Impatient(Actor[Add]):
+    class Hasty(Actor[Add]):
         def __init__(self) -> None:
             self.other: ActorRef[Add] = ActorRef.at("/nobody")
 
@@ -415,7 +415,7 @@ def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> Non
             return 0
 
     def scenario(sim: Simulation) -> None:
-        a, b = sim.spawn(Impatient, "a"), sim.spawn(Impatient, "b")
+        a, b = sim.spawn(Hasty, "a"), sim.spawn(Hasty, "b")
         sim.actor(a).other, sim.actor(b).other = b, a
         sim.run_all([free_tell(a, Add(1)), free_tell(b, Add(1)).named("second")])
 
@@ -462,7 +462,7 @@ def calls_for_a_step(length: int) -> int:
     def add(n: int) -> None:
         path = f"/{n % 2}"
         footprint = Footprint((("process", path), ("shared",)))
-        step = Step((path, n), path, footprint, -1, 0, (("process", path),), ready)
+        step = RunStep((path, n), path, footprint, -1, 0, (("process", path),), ready)
         races = list(order.races(step, n))
         assert [race.at for race in races] == ([n - 1] if n else [])
         order.append(step)

@@ -150,7 +150,7 @@ def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], max_del
 
 
 class Restless(Heart):
-    """Tells itself to go on, without any time passing."""
+    """Tells itself to continue, without any time passing."""
 
     @handler
     async def work(self, message: Work) -> int:
@@ -198,7 +198,7 @@ def test_a_deadlock_beside_a_heartbeat_is_one(ends: str) -> None:
 # ------------------------------------------------------------ what has an end is awaited
 
 
-class Patient(Actor[Work]):
+class Waiting(Actor[Work]):
     """Takes long, and has an end."""
 
     done: bool = False
@@ -240,7 +240,7 @@ def test_other_timers_are_waited_for_beside_a_heartbeat(after: float) -> None:
 
 def test_a_handler_that_takes_long_is_waited_for() -> None:
     def scenario(sim: Simulation) -> None:
-        ref = sim.spawn(Patient, "patient")
+        ref = sim.spawn(Waiting, "waiting")
         sim.run(free_tell(ref, Work()))
         sim.settle()
         assert sim.actor(ref).done
@@ -250,7 +250,7 @@ def test_a_handler_that_takes_long_is_waited_for() -> None:
 
 @pytest.mark.parametrize("steps", [1, 2, 3])
 def test_settling_ends_between_two_heartbeats(steps: int) -> None:
-    """No message is under way when the scenario goes on."""
+    """No message is under way when the scenario continues."""
 
     def scenario(sim: Simulation) -> list[int]:
         ref = sim.spawn(Heart, "heart")

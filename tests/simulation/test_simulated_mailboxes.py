@@ -95,11 +95,11 @@ def scenario_of(
         await ref.stop()
         await ref.join()
         # A told message whose handler was cancelled by its token is a dead letter, too.
-        letters: Any = vars(sim)["_world"].dead_letters
+        dead_letters: Any = vars(sim)["_world"].dead_letters
         dead = [
-            letter.subject
-            for letter in letters
-            if letter.subject not in handled or letter.subject.n < MESSAGES - 1
+            dead_letter.subject
+            for dead_letter in dead_letters
+            if dead_letter.subject not in handled or dead_letter.subject.n < MESSAGES - 1
         ]
         everything = Counter([*handled, *refused, *dead])
         expected = Counter(Job(who, n) for who in range(PRODUCERS) for n in range(MESSAGES))

@@ -284,7 +284,7 @@ def test_forks_that_wait_for_each_other_are_reported() -> None:
 
 
 class Busy(Actor[Add]):
-    """Runs branches that would tell a log, in the end and in their finalisers."""
+    """Runs branches that would tell a log, in the end and in their finalizers."""
 
     log: ActorRef[Any]
 
@@ -346,7 +346,7 @@ class Slow(Actor[str]):
         self.handled.append(message)
 
 
-class Impatient(Actor[ActorRef[str]]):
+class Hasty(Actor[ActorRef[str]]):
     """Asks with a limited time."""
 
     @handler
@@ -354,11 +354,11 @@ class Impatient(Actor[ActorRef[str]]):
         return free_ask(slow, "from the crashed").timeout(5)
 
 
-def test_a_crashed_actors_timeout_withdraws_nothing() -> None:
+def test_a_crashed_actors_timeout_cancels_nothing() -> None:
     def scenario(sim: Simulation) -> None:
-        slow, impatient = sim.spawn(Slow, "slow"), sim.spawn(Impatient, "impatient")
-        sim.run(free_tell(slow, "first").then(free_tell(impatient, slow)).then(free_sleep(1)))
-        sim.crash(impatient)
+        slow, hasty = sim.spawn(Slow, "slow"), sim.spawn(Hasty, "hasty")
+        sim.run(free_tell(slow, "first").then(free_tell(hasty, slow)).then(free_sleep(1)))
+        sim.crash(hasty)
         sim.settle()
         assert sim.actor(slow).handled == ["first", "from the crashed"]
 

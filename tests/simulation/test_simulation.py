@@ -509,8 +509,8 @@ def test_a_crash_runs_no_finally_and_completes_its_asks() -> None:
     assert log == ["finally"]
 
 
-def send_mail(to: str) -> str:
-    raise AssertionError(f"a real mail to {to}")
+def send_email(to: str) -> str:
+    raise AssertionError(f"a real email to {to}")
 
 
 def test_answers_replace_calls() -> None:
@@ -518,12 +518,12 @@ def test_answers_replace_calls() -> None:
         def simulated(to: str) -> str:
             return f"simulated to {to}"
 
-        sim.answer(send_mail, simulated)
-        first = sim.run(free_call(send_mail, "ann"))
-        sim.answer(send_mail, "fixed")
-        second = sim.run(free_call(send_mail, to="ann"))
-        sim.answer(send_mail, OSError("no network"))
-        third = sim.run(free_call(send_mail, "ann").refine(OSError).attempt())
+        sim.answer(send_email, simulated)
+        first = sim.run(free_call(send_email, "ann"))
+        sim.answer(send_email, "fixed")
+        second = sim.run(free_call(send_email, to="ann"))
+        sim.answer(send_email, OSError("no network"))
+        third = sim.run(free_call(send_email, "ann").refine(OSError).attempt())
         return first, second, str(third.failure())
 
     assert simulate(scenario).value == ("simulated to ann", "fixed", "no network")
@@ -820,7 +820,7 @@ def test_programs_that_draw_at_random_are_no_failure(strategy: str) -> None:
         assert explore(draws, 300, seed=seed, strategy=strategy).ok
 
 
-def test_random_strategies_vary_what_programs_draw_and_go_on() -> None:
+def test_random_strategies_vary_what_programs_draw_and_continue() -> None:
     numbers: set[float] = set()
     verdict = explore(free_random().map(numbers.add), 20, strategy="random")
     assert (verdict.runs, verdict.exhausted, len(numbers)) == (20, False, 20)
@@ -1092,7 +1092,7 @@ def test_a_reply_in_time_leaves_no_timer_behind() -> None:
     assert simulate(scenario).value == "2000-01-01T00:00:00+00:00"
 
 
-class Patient(Actor[str]):
+class Waiting(Actor[str]):
     """Waits under a timeout of asyncio."""
 
     def __init__(self) -> None:
@@ -1107,10 +1107,10 @@ class Patient(Actor[str]):
 
 def test_a_tell_to_an_actor_that_waits_under_a_timeout_is_an_event_too() -> None:
     def scenario(sim: Simulation) -> None:
-        patient = sim.spawn(Patient, "patient")
-        sim.run(free_tell(patient, "one").then(free_sleep(0.5)).then(free_tell(patient, "two")))
+        waiting = sim.spawn(Waiting, "waiting")
+        sim.run(free_tell(waiting, "one").then(free_sleep(0.5)).then(free_tell(waiting, "two")))
         sim.settle()
-        assert sim.actor(patient).got == ["one", "two"]
+        assert sim.actor(waiting).got == ["one", "two"]
 
     run = simulate(scenario)
     assert run.error is None

@@ -131,7 +131,7 @@ def test_an_actor_that_pauses_does_not_spin() -> None:
 def test_a_long_program_does_not_wait_for_an_actor_that_pauses() -> None:
     began = asyncio.Event()
     long = pure(0)
-    for n in range(9000):  # more than a program may do before others go on
+    for n in range(9000):  # more than a program may do before others run
         long = long.then(pure(n))
 
     class Pausing(Actor[Get]):
@@ -152,7 +152,7 @@ def test_a_long_program_does_not_wait_for_an_actor_that_pauses() -> None:
         system_of(sim.system).loop.create_task(ref.ask(Get()))
         task = system_of(sim.system).loop.create_task(run(sim))
         sim.run(pure(0))
-        sim.run(pure(0))  # now the handler is ready, and *long* is to go on after it
+        sim.run(pure(0))  # now the handler is ready, and *long* is to resume after it
         sim.pause(ref)
         sim.advance(0)
         results = [task.result(), sim.run(race(long, free_sleep(1)))]
@@ -191,7 +191,7 @@ def test_handlers_that_overlap_race_where_one_sleeps_for_no_time() -> None:
     assert outcomes("dpor") == outcomes("exhaustive") == {1, 2}
 
 
-def test_a_handler_that_is_cancelled_while_it_sleeps_for_no_time_does_not_go_on() -> None:
+def test_a_handler_that_is_cancelled_while_it_sleeps_for_no_time_does_not_resume() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Overlapping, reentrant=True)
         sim.run_all([free_tell(ref, Get()), free_stop(ref, "now")])

@@ -204,7 +204,7 @@ def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
 
 
 def asked_too_long(sim: Simulation) -> list[Program[Any, Any]]:
-    """The handler ends at the moment when its asker gives up."""
+    """The handler ends at the moment when its asker times out."""
     ref = sim.spawn(Node, "node")
     return [free_ask(ref, Nap(1.0), timeout=1.0)]
 
@@ -226,7 +226,7 @@ def joined_by_ref(sim: Simulation) -> list[Program[Any, Any]]:
     ]
 
 
-def room_of_one_who_gave_up(sim: Simulation) -> list[Program[Any, Any]]:
+def room_of_one_who_timed_out(sim: Simulation) -> list[Program[Any, Any]]:
     """An ask that is taken back leaves room in the mailbox."""
     ref = sim.spawn(Node, "node", mailbox=MemoryMailbox(1, overflow="reject"))
     return [free_ask(ref, Add(1)).timeout(1.0), free_sleep(1.0).then(free_ask(ref, Double()))]
@@ -260,7 +260,7 @@ def earlier_timer_in_the_way(sim: Simulation) -> list[Program[Any, Any]]:
         asked_too_long,
         waited_too_long,
         joined_by_ref,
-        room_of_one_who_gave_up,
+        room_of_one_who_timed_out,
         held_up_by_a_sleeper,
         earlier_timer_in_the_way,
     ],

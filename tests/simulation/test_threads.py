@@ -222,7 +222,7 @@ WAITS: dict[str, Callable[[asyncio.AbstractEventLoop, Any], object]] = {
     "lock": lambda _, held: held.acquire(),
     "queue": lambda _, __: queue.Queue[int]().get(),
     "endless polling": lambda _, __: polls(1e9),
-    "polling that gives up": lambda _, __: polls(1),
+    "polling that times out": lambda _, __: polls(1),
     "run": lambda _, __: asyncio.run(asyncio.sleep(0)),
 }
 
@@ -239,7 +239,7 @@ def test_a_function_that_waits_cannot_be_simulated(name: str) -> None:
 
 
 def test_a_wait_in_c_does_not_hang(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(threads, "PATIENCE", 0.2)
+    monkeypatch.setattr(threads, "THREAD_TIMEOUT", 0.2)
     held = threading.RLock()
 
     def work() -> None:

@@ -21,7 +21,12 @@ from effactor.faults import crash
 from effactor.faults._fault import RECORDED
 from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
-from effactor_interpreters.simulation.choices.script import Deviation, Place, RecordedFault, Script
+from effactor_interpreters.simulation.choices.script import (
+    Deviation,
+    FaultPlace,
+    RecordedFault,
+    Script,
+)
 from effactor_interpreters.simulation.choices.token import PREFIX, Recording, decode
 from effactor_interpreters.simulation.faults import injection
 
@@ -140,7 +145,7 @@ STRANGE_FAULTS = st.builds(
     RecordedFault,
     st.sampled_from(RECORDED),
     st.sampled_from(PATHS),
-    st.sampled_from(get_args(Place)),
+    st.sampled_from(get_args(FaultPlace)),
     at=NUMBERS,
     events=NUMBERS,
     detail=st.sampled_from(DETAILS),

@@ -212,7 +212,7 @@ async def workload(
     await asyncio.gather(*tasks)
     while registry.active_count:  # noqa: ASYNC110 - on virtual time
         await asyncio.sleep(0.1)
-    dead = Counter(letter.message for letter in system.dead_letters)
+    dead = Counter(dead_letter.message for dead_letter in system.dead_letters)
     for id_ in IDS:
         handled = Counter(journal.handled[id_])
         assert all(count == 1 for count in handled.values()), "handled twice"
@@ -282,7 +282,7 @@ def test_with_crashes() -> None:
     passes(lambda sim: workload(sim, store=SlowStore(), crashes=True, fails=0.1))
 
 
-def test_a_crash_loses_the_mail_of_a_later_instance_too() -> None:
+def test_a_crash_loses_the_messages_of_a_later_instance_too() -> None:
     class Slow(Actor[int]):
         async def on_receive(self, message: int) -> None:
             await asyncio.sleep(1)

@@ -1,4 +1,4 @@
-"""A task or handler that is ready goes on in a step of its own, and which one does is a choice."""
+"""A task or handler that is ready resumes in a step of its own, and which one does is a choice."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def two_that_let_others_run(_: Any, log: list[Any]) -> None:
     await asyncio.gather(work("a"), work("b"))
 
 
-def test_tasks_that_are_ready_go_on_in_any_order() -> None:
+def test_tasks_that_are_ready_resume_in_any_order() -> None:
     orders = {"".join(found) for found in outcomes(two_that_let_others_run)}
     assert orders == {"aabb", "abab", "abba", "baab", "baba", "bbaa"}
 
@@ -90,13 +90,13 @@ def test_whoever_makes_a_task_and_lets_others_run_finds_it_begun() -> None:
 
         task = asyncio.create_task(begin())
         await asyncio.sleep(0)
-        log.append("gone on")
+        log.append("resumed")
         await task
 
-    assert outcomes(scenario) == {("begun", "gone on")}
+    assert outcomes(scenario) == {("begun", "resumed")}
 
 
-def test_whoever_wakes_or_cancels_a_task_and_lets_others_run_finds_that_it_went_on() -> None:
+def test_whoever_wakes_or_cancels_a_task_and_lets_others_run_finds_that_it_resumed() -> None:
     async def scenario(_: Simulation, log: list[Any]) -> None:
         event = asyncio.Event()
 

@@ -398,11 +398,11 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
 
 
-def test_a_try_that_is_given_up_leaves_nothing_behind(session: Session) -> None:
+def test_an_attempt_that_is_abandoned_leaves_nothing_behind(session: Session) -> None:
     body = """
 import asyncio, gc, logging, os, socket, warnings
 
-async def test_gives_up(caplog):
+async def test_is_abandoned(caplog):
     logging.warning("once")
     warnings.warn("once", BytesWarning)
     left = [socket.socket(), asyncio.sleep(1)]

@@ -78,7 +78,7 @@ def careful(provider: Provider) -> Do[None, Any]:
 
 
 @program
-def impatient(provider: Provider) -> Do[None, Any]:
+def hasty(provider: Provider) -> Do[None, Any]:
     yield from free_call(provider.charge_once, "ada").timeout(5).retry(recurs(1)).timeout(60)
 
 
@@ -186,11 +186,11 @@ def test_a_call_that_uses_its_key_passes() -> None:
 
 
 def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> None:
-    failure = failure_of(charged_once(impatient))
+    failure = failure_of(charged_once(hasty))
     assert "was down for 6 s" in failure.deviations[0]
     assert "ran twice, the second time with a new step_key()" in failure.deviations[1]
-    assert not charged_once(impatient, token=failure.token)
-    assert charged_once(impatient, max_downtime=2)  # with 3, a repeated call ends too late
+    assert not charged_once(hasty, token=failure.token)
+    assert charged_once(hasty, max_downtime=2)  # with 3, a repeated call ends too late
 
 
 def test_a_downtime_fires_the_last_timeout_too() -> None:
@@ -296,7 +296,7 @@ def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatc
     assert (heard, sys.unraisablehook) == ([], heard.append)
 
 
-def test_signals_are_stored_once_and_again_goes_on_with_another_program() -> None:
+def test_signals_are_stored_once_and_again_continues_with_another_program() -> None:
     @program
     def second(first: int) -> Do[list[int]]:
         return [first, (yield from free_signal("n")), (yield from free_signal("n"))]

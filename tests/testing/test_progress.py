@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from effactor_interpreters.testing.session_summary import Progress
+from effactor_interpreters.testing.session_summary import ProgressLine
 
 
 class Terminal:
@@ -10,8 +10,8 @@ class Terminal:
         self.written: list[str] = []
         self.now = 100.0
 
-    def progress(self, *, live: bool) -> Progress:
-        return Progress(self.written.append, "test_x", 5000, live=live, clock=lambda: self.now)
+    def progress(self, *, live: bool) -> ProgressLine:
+        return ProgressLine(self.written.append, "test_x", 5000, live=live, clock=lambda: self.now)
 
 
 def test_a_short_test_says_nothing() -> None:

@@ -26,7 +26,7 @@ from effactor.errors import AskFailed, BadToken
 from effactor.interpreters import Faults, Simulation, replay
 from effactor.testing import World, worlds
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.testing import worlds as testing_worlds
+from effactor_interpreters.testing import hypothesis_worlds
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
@@ -288,7 +288,7 @@ def test_the_first_example_does_not_pay_for_the_patches(monkeypatch: pytest.Monk
         campaigns.append(None)
         return guarded()
 
-    monkeypatch.setattr(testing_worlds, "guarded", counted)
+    monkeypatch.setattr(hypothesis_worlds, "guarded", counted)
 
     @settings(QUICK, max_examples=3)
     @given(world=worlds(schedules=1))
@@ -315,6 +315,6 @@ def test_a_deadline_is_for_the_test_and_not_for_its_runs(monkeypatch: pytest.Mon
         now[0] += slow
 
     monkeypatch.setattr("time.perf_counter", lambda: now[0])
-    monkeypatch.setattr(testing_worlds, "perf_counter", lambda: now[0])
+    monkeypatch.setattr(hypothesis_worlds, "perf_counter", lambda: now[0])
     with pytest.raises(DeadlineExceeded, match=r"took (9|10)\d{3}\."):
         test()

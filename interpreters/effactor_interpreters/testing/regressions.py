@@ -26,7 +26,7 @@ _TOKEN: Final = 200
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class KeptToken:
     """One kept token.
 
     Attributes:
@@ -52,20 +52,22 @@ def file_of(test_file: Path) -> Path:
     return test_file.parent / FOLDER / f"{test_file.stem}.txt"
 
 
-def kept(test_file: Path, test: str) -> list[Entry]:
+def kept(test_file: Path, test: str) -> list[KeptToken]:
     """Read the tokens of one test.
 
     Raises:
         OSError: If there is a file that cannot be read, or is no text.
     """
     return [
-        Entry(parts[0], parts[1])
+        KeptToken(parts[0], parts[1])
         for line in _lines(file_of(test_file))
         if (parts := _parts(line)) is not None and parts[1] == test
     ]
 
 
-def change(test_file: Path, *, add: Iterable[Entry] = (), drop: Sequence[Entry] = ()) -> None:
+def change(
+    test_file: Path, *, add: Iterable[KeptToken] = (), drop: Sequence[KeptToken] = ()
+) -> None:
     """Rewrite the file atomically.
 
     A file that would hold no token any more is removed.

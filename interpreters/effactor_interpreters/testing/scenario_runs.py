@@ -42,9 +42,9 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
-from effactor_interpreters.testing.regressions import Entry, kept
+from effactor_interpreters.testing.regressions import KeptToken, kept
 from effactor_interpreters.testing.scenarios import renew, scenario_of, set_up_live
-from effactor_interpreters.testing.session_summary import Finding, Progress
+from effactor_interpreters.testing.session_summary import Finding, ProgressLine
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -106,7 +106,7 @@ class _Test:
         if failure is not None:
             finding.counted = "explored"
             if _is_finding(failure.error) and not item.get_closest_marker("xfail"):
-                finding.failed.append(Entry(failure.token, name_of(item), _said(failure.error)))
+                finding.failed.append(KeptToken(failure.token, name_of(item), _said(failure.error)))
             self._fail(failure)
         elif finding.counted == "not explored" and not has_passed:
             set_up_live(item)
@@ -142,7 +142,7 @@ class _Test:
                 break
         return reason, said
 
-    def _kept(self) -> list[Entry]:
+    def _kept(self) -> list[KeptToken]:
         try:
             return kept(self._item.path, name_of(self._item))
         except OSError as error:
@@ -207,7 +207,7 @@ class _Test:
             self._raise(replace(failure_of(run, self._scenario), token=token), run.error)
         self._finding.notes.append(f"{self._item.nodeid}: no failure in the schedule of {token}")
 
-    def _again(self, entry: Entry) -> Failure | None:
+    def _again(self, entry: KeptToken) -> Failure | None:
         """Run a kept token; return its failure, or note what is to be said of it."""
         finding = self._finding
         where = f"{self._item.path.name}::{name_of(self._item)}: the saved token {entry.shown}"
@@ -270,7 +270,7 @@ def name_of(item: pytest.Item) -> str:
     return item.nodeid.partition("::")[2] or item.name
 
 
-def _progress(item: pytest.Function, settings: dict[str, Any]) -> Progress | None:
+def _progress(item: pytest.Function, settings: dict[str, Any]) -> ProgressLine | None:
     reporter = item.config.pluginmanager.get_plugin("terminalreporter")
     if reporter is None or item.config.get_verbosity() < 0:
         return None
@@ -284,7 +284,7 @@ def _progress(item: pytest.Function, settings: dict[str, Any]) -> Progress | Non
         sys.stdout = output  # it may be redirected, which the line above undoes
 
     live = bool(getattr(reporter, "isatty", False))
-    return Progress(write, item.name, settings["schedules"], live=live)
+    return ProgressLine(write, item.name, settings["schedules"], live=live)
 
 
 def _outdated(recording: Recording, settings: dict[str, Any]) -> str:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor_interpreters.testing.regressions import Entry
+from effactor_interpreters.testing.regressions import KeptToken
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
@@ -39,8 +39,8 @@ class Finding:
 
     hits: dict[str, int] = field(default_factory=dict[str, int])
     notes: list[str] = field(default_factory=list[str])
-    failed: list[Entry] = field(default_factory=list[Entry])
-    fixed: list[Entry] = field(default_factory=list[Entry])
+    failed: list[KeptToken] = field(default_factory=list[KeptToken])
+    fixed: list[KeptToken] = field(default_factory=list[KeptToken])
     story: str = ""
     counted: Literal["", "explored", "with only one schedule", "not explored"] = ""
     reason: str = ""
@@ -50,7 +50,7 @@ class Finding:
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
     """Take a finding out of a report."""
-    failed, fixed = ([Entry(**each) for each in data[key]] for key in ("failed", "fixed"))
+    failed, fixed = ([KeptToken(**each) for each in data[key]] for key in ("failed", "fixed"))
     return replace(Finding(**data), failed=failed, fixed=fixed)
 
 
@@ -107,7 +107,7 @@ def note(hits: Mapping[str, int]) -> None:
         counts.update(hits)
 
 
-PATIENCE: Final = 3.0
+QUIET_PERIOD: Final = 3.0
 """Seconds of silence."""
 
 _EVERY: Final = {True: 0.5, False: 10.0}
@@ -115,7 +115,7 @@ _EVERY: Final = {True: 0.5, False: 10.0}
 
 
 @dataclass
-class Progress:
+class ProgressLine:
     """Says how far an exploration has come; a callable for `explore(progress=)`.
 
     Args:
@@ -131,7 +131,7 @@ class Progress:
 
     def __post_init__(self) -> None:
         self._began = self.clock()
-        self._next = self._began + PATIENCE
+        self._next = self._began + QUIET_PERIOD
         self._width = 0
 
     def __call__(self, runs: int, _steps: int) -> None:

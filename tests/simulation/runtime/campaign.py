@@ -20,12 +20,12 @@ from typing import Any
 from simulation.runtime import (
     contexts,
     lives,
-    mail,
+    mailboxes,
     overlap,
     redis,
     remote,
     stream_agents,
-    taking,
+    streamed_replies,
     together,
     topics,
     virtuals,
@@ -38,9 +38,9 @@ Scenario = Callable[[Play], Coroutine[Any, Any, None]]
 
 SCENARIOS: tuple[Scenario, ...] = (
     *lives.SCENARIOS,
-    *mail.SCENARIOS,
+    *mailboxes.SCENARIOS,
     *overlap.SCENARIOS,
-    *taking.SCENARIOS,
+    *streamed_replies.SCENARIOS,
     *contexts.SCENARIOS,
     *virtuals.SCENARIOS,
     *together.SCENARIOS,
@@ -50,7 +50,7 @@ SCENARIOS: tuple[Scenario, ...] = (
     *remote.SCENARIOS,
 )
 
-CONDITIONS = taking.CONDITIONS | topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
+CONDITIONS = streamed_replies.CONDITIONS | topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
 
 MAX_DELAY = 100
 """Reaches the timeouts and leases of all scenarios."""

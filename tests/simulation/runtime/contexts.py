@@ -223,7 +223,7 @@ async def stashes(play: Play) -> None:
         await play.spawn(name, play.make(Gate), **options)
     for number in range(3):
         steps = play.some_steps(
-            AB, 3, failures=("boom",), fails=0.15, patience=1.0, chains=False, pauses=0.3
+            AB, 3, failures=("boom",), fails=0.15, timeouts=1.0, chains=False, pauses=0.3
         )
         play.client(f"client-{number}", steps)
     turns: list[Any] = []
@@ -244,14 +244,14 @@ class Boss(Worker):
 
     async def act(self, life: Life, act: Act) -> None:
         match act:
-            case ("sequence" | "race" | "zip" | "ask" as how, asks, patience):
-                await self._orchestrate(how, asks, patience)
+            case ("sequence" | "race" | "zip" | "ask" as how, asks, timeout):
+                await self._orchestrate(how, asks, timeout)
                 left = [n for n in self.context.children if n.startswith(("Worker", "ephemeral"))]
                 self.play.ledger.demand(not left, "ephemeral children end with their ask", left)
             case _:
                 await super().act(life, act)
 
-    async def _orchestrate(self, how: str, asks: Any, patience: float | None) -> None:
+    async def _orchestrate(self, how: str, asks: Any, timeout: float | None) -> None:
         ledger, context = self.play.ledger, self.context
         pairs: list[Any] = []
         entries: list[Entry] = []
@@ -265,18 +265,18 @@ class Boss(Worker):
         try:
             match how:
                 case "ask":
-                    got = [await context.ask(*pairs[0], timeout=patience)]
+                    got = [await context.ask(*pairs[0], timeout=timeout)]
                 case "zip":
-                    got = await context.zip(pairs[0], pairs[-1], timeout=patience)
+                    got = await context.zip(pairs[0], pairs[-1], timeout=timeout)
                 case "race":
-                    got = [await context.race(pairs, timeout=patience)]
+                    got = [await context.race(pairs, timeout=timeout)]
                 case _:
-                    got = await context.sequence(pairs, concurrency=2, timeout=patience)
+                    got = await context.sequence(pairs, concurrency=2, timeout=timeout)
         except (AskFailed, BranchesFailed, Boom):
             pass
         finally:
             for entry in entries:
-                entry.gave_up = True
+                entry.sender_left = True
             if got is not None and how != "race":
                 wanted = [entry.job.number for entry in entries]
                 ledger.demand(list(got) == wanted, "replies in the order of the asks", got, wanted)
@@ -298,8 +298,8 @@ async def orchestration(play: Play) -> None:
                 )
                 for _ in range(1 if how == "ask" else 2)
             )
-            patience = play.pause() if play.chance(0.3) else None
-            acts: tuple[Act, ...] = ((how, asks, patience),)
+            timeout = play.pause() if play.chance(0.3) else None
+            acts: tuple[Act, ...] = ((how, asks, timeout),)
             if play.chance(0.2):
                 acts += (("fail", "boom"),)
             wait = play.pause() if play.chance(0.3) else None
@@ -321,7 +321,7 @@ class Stateful(Worker):
     async def save_state(self) -> Any:
         life = self._alone("save_state")
         await asyncio.sleep(0.5)
-        self.play.ledger.goes_on(life)
+        self.play.ledger.resumes(life)
         self._alone("save_state")
         return {"path": self.context.self_ref.path}
 
@@ -365,7 +365,7 @@ async def states(play: Play) -> None:
 
 
 class Behind(Stateful):
-    """Its state comes behind the mail that was sent before, in whatever order that is taken."""
+    """Its state comes behind the messages sent before, in whatever order they are taken."""
 
     def begins(self, life: Life, job: Job) -> None:
         self.play.seen["handled in time"] += 1
@@ -376,11 +376,11 @@ class Behind(Stateful):
         asked = self.play.notes.get(("asked", what))
         mine = (self.context.self_ref.path, self.play.notes.get("front"))
         for entry in ledger.entries.values():
-            if asked is None or entry.place >= asked or entry.sender != "saver":
+            if asked is None or entry.position >= asked or entry.sender != "saver":
                 continue
             if entry.receiver.path in mine and entry.outcome is None:
                 gone = entry.handled or entry.job in dead
-                ledger.demand(gone, f"{what} waits for the mail before it", entry, life)
+                ledger.demand(gone, f"{what} waits for the messages before it", entry, life)
                 self.play.seen["a state saved"] += 1
         return life
 
@@ -397,8 +397,8 @@ class BehindTwo(Behind):
     limit = 2
 
 
-async def states_behind_mail(play: Play) -> None:
-    """States are saved and loaded in the midst of mail, which is dropped, expires, or fails."""
+async def states_behind_messages(play: Play) -> None:
+    """States are saved and loaded in the midst of messages, which are dropped, expire, or fail."""
     mailbox: Any = play.random.choice(
         [
             None,
@@ -467,4 +467,4 @@ async def states_behind_mail(play: Play) -> None:
     await play.finish()
 
 
-SCENARIOS = (timers, stashes, orchestration, states, states_behind_mail)
+SCENARIOS = (timers, stashes, orchestration, states, states_behind_messages)

@@ -35,7 +35,7 @@ class Entry:
         kind: Whether it was asked or told.
         sender: Who sent it.
         receiver: To whom.
-        place: How many were sent before it, in all.
+        position: How many were sent before it, in all.
         priority: How urgent it is.
         sent: When, on the clock of the run.
         time_to_live: How long it may wait, if its sender says so.
@@ -45,7 +45,7 @@ class Entry:
         handled: The instances whose handlers began with it.
         ended: Whether such a handler has ended, well or not.
         outcome: What its sender got: the reply, None for a tell, or what was raised.
-        gave_up: Whether its sender was interrupted, and so waits no more.
+        sender_left: Whether its sender was interrupted, and so waits no more.
         lost: Whether its sender crashed meanwhile: it takes nothing back.
     """
 
@@ -53,7 +53,7 @@ class Entry:
     kind: Literal["ask", "tell"]
     sender: str
     receiver: ActorRef[Any]
-    place: int
+    position: int
     priority: int = 0
     sent: float = 0.0
     time_to_live: float | None = None
@@ -63,7 +63,7 @@ class Entry:
     handled: list[Life] = field(default_factory=list["Life"])
     ended: bool = False
     outcome: Any = Pending
-    gave_up: bool = False
+    sender_left: bool = False
     lost: bool = False
 
 
@@ -103,7 +103,7 @@ class Ledger:
         clock: Tells the seconds of the run's clock.
         entries: All sendings, by the number of their message.
         lives: All instances, in the order they were made.
-        begins_late: Whether a handler may begin with what is given up already.
+        begins_late: Whether a handler may begin with what is cancelled already.
         pools: Whether there may be pools with middleware, which may swap messages.
         overlaps: How many handlers began beside another one.
         broken: The first violation of an invariant, or None.
@@ -186,23 +186,23 @@ class Ledger:
         entry = self.entries[job.number]
         self.demand(not entry.handled, "no message is handled twice", entry, life)
         self.demand(
-            self.begins_late or not (entry.gave_up or isinstance(entry.outcome, BaseException)),
-            "what its sender has given up is not handled",
+            self.begins_late or not (entry.sender_left or isinstance(entry.outcome, BaseException)),
+            "what its sender has cancelled is not handled",
             entry,
         )
         revoked = entry.token is not None and entry.token.cancelled
         self.demand(not revoked, "what its token has taken back is not handled", entry)
         key = (entry.sender, entry.receiver.path, entry.receiver.incarnation, entry.priority)
         latest = self._latest.get(key, -1)
-        in_order = entry.place > latest or (entry.arrived and (self.pools or limit != 1))
+        in_order = entry.position > latest or (entry.arrived and (self.pools or limit != 1))
         self.demand(in_order, "FIFO from one sender to one receiver", entry, latest)
-        self._latest[key] = max(latest, entry.place)
+        self._latest[key] = max(latest, entry.position)
         self.demand(life.state == "started", "only a started instance handles messages", life, job)
         life.running += 1
         self.overlaps += life.running > 1
         self.demand(limit is None or life.running <= limit, "one message at a time", life, job)
         entry.handled.append(life)
-        self.goes_on(life)
+        self.resumes(life)
         try:
             yield life
         finally:
@@ -210,8 +210,8 @@ class Ledger:
                 life.running -= 1
                 entry.ended = True
 
-    def goes_on(self, life: Life) -> None:
-        """Note that a handler goes on: its instance must be the actor's."""
+    def resumes(self, life: Life) -> None:
+        """Note that a handler resumes: its instance must be the actor's."""
         current = life.actor._cell.actor is life.actor
         self.demand(current, "no instance is replaced under its handler", life)
         self.demand(life.state != "crashed", "what has crashed does nothing any more", life)
@@ -263,7 +263,7 @@ class Ledger:
         """Note that `on_pre_restart` or `on_restart` runs."""
         life = self.life_of(actor)
         expected = "started" if hook == "on_pre_restart" else "made"
-        self.demand(life.state == expected, f"{hook} runs in its place", life)
+        self.demand(life.state == expected, f"{hook} runs in its turn", life)
         self._hook(life, hook)
 
     def _hook(self, life: Life, hook: str) -> None:

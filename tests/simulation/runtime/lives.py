@@ -71,7 +71,7 @@ async def _family(play: Play, strategy: SupervisorStrategy, *, hooks_take: float
     failures = ("boom", "boom", "skip", "halt", "up")
     names = ("boss", *ABC)
     for number in range(3):
-        steps = play.some_steps(names, 3, failures=failures, fails=0.4, patience=0.2)
+        steps = play.some_steps(names, 3, failures=failures, fails=0.4, timeouts=0.2)
         play.client(f"client-{number}", steps)
     play.trouble(play.some_trouble(ABC, 1))
     await play.finish(play.random.choice(["drain", "after_current", "now"]))
@@ -105,7 +105,7 @@ async def back_off(play: Play) -> None:
 
 
 async def stops(play: Play) -> None:
-    """Actors with children are stopped in every manner, by others and by themselves."""
+    """Actors with children are stopped in every mode, by others and by themselves."""
     make = play.make(children=(("child", play.make(hooks_take=0.5)),), hooks_take=0.5)
     for name in ("a", "b"):
         await play.spawn(name, make)
@@ -178,8 +178,8 @@ async def shutdown_when(play: Play) -> None:
     def enough() -> bool:
         return sum(entry.ended for entry in play.ledger.entries.values()) >= 3
 
-    manners: list[ShutdownMode] = ["drain", "after_current", "now"]
-    then = play.random.choice(manners)
+    modes: list[ShutdownMode] = ["drain", "after_current", "now"]
+    then = play.random.choice(modes)
     for name in ("a", "b"):
         await play.spawn(name)
     for number in range(2):
@@ -301,10 +301,10 @@ async def watch_and_join(play: Play) -> None:
         play.random.shuffle(steps)
         play.client(f"client-{number}", steps)
 
-    async def joins(name: str, patience: float) -> None:
+    async def joins(name: str, timeout: float) -> None:
         ref = play.refs[name]
         try:
-            async with asyncio.timeout(patience):
+            async with asyncio.timeout(timeout):
                 await ref.join()
         except TimeoutError:
             return

@@ -39,7 +39,7 @@ class Boom(Exception):
 
 
 class Skip(Exception):
-    """Lets whoever raises it go on."""
+    """Lets whoever raises it continue."""
 
 
 class Halt(Exception):

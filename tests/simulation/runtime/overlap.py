@@ -95,7 +95,7 @@ class Producer(Worker):
             for number in range(job.count):
                 for act in job.acts:
                     await self.act(life, act)
-                self.play.ledger.goes_on(life)
+                self.play.ledger.resumes(life)
                 ahead[0] += 1
                 too_far = ahead[0] - ahead[1] > self.play.notes["credits"] + 1
                 self.play.ledger.demand(not too_far, "a producer is not too far ahead", ahead)
@@ -132,7 +132,7 @@ class TwoProducers(Producer):
 
 
 def _some_items(play: Play) -> tuple[str, Items, int, float | None]:
-    """Draw whom to ask, for what, how much of it to take, and the patience for each item."""
+    """Draw whom to ask, for what, how much of it to take, and the timeout for each item."""
     number = play.number()
     acts: list[Any] = []
     if play.chance(0.5):
@@ -140,16 +140,16 @@ def _some_items(play: Play) -> tuple[str, Items, int, float | None]:
     if play.chance(0.2):
         acts.append(("fail", "boom"))
     items = Items(number, tuple(acts), play.random.randint(0, 4))
-    patience = play.pause() if play.chance(0.3) else None
-    return play.random.choice(AB), items, play.random.randint(0, 5), patience
+    timeout = play.pause() if play.chance(0.3) else None
+    return play.random.choice(AB), items, play.random.randint(0, 5), timeout
 
 
 async def _takes(play: Play, sender: Sender, what: tuple[Any, ...]) -> None:
-    name, items, left, patience = what
+    name, items, left, timeout = what
     # Not one sender with the others: each task is one.
     entry = play.ledger.sends(f"{sender.name}, {items.number}", play.refs[name], items, "ask")
     ahead: list[int] = play.notes.setdefault(("ahead", items.number), [0, 0])
-    stream = play.refs[name].ask_stream(items, timeout=patience, credits=play.notes["credits"])
+    stream = play.refs[name].ask_stream(items, timeout=timeout, credits=play.notes["credits"])
     got = 0
     try:
         async with stream:
@@ -164,7 +164,7 @@ async def _takes(play: Play, sender: Sender, what: tuple[Any, ...]) -> None:
     except Exception as error:
         play.ledger.settles(entry, error)
     else:
-        entry.gave_up = True
+        entry.sender_left = True
 
 
 async def _takes_in_a_program(play: Play, sender: Sender, what: tuple[Any, ...]) -> None:
@@ -173,10 +173,10 @@ async def _takes_in_a_program(play: Play, sender: Sender, what: tuple[Any, ...])
 
 @program
 def _free_takes(play: Play, sender: Sender, what: tuple[Any, ...]) -> Do[None, Any]:
-    name, items, left, patience = what
+    name, items, left, timeout = what
     entry = play.ledger.sends(f"{sender.name}, {items.number}", play.refs[name], items, "ask")
     ahead: list[int] = play.notes.setdefault(("ahead", items.number), [0, 0])
-    ask = free_ask_stream(play.refs[name], items, timeout=patience, credits=play.notes["credits"])
+    ask = free_ask_stream(play.refs[name], items, timeout=timeout, credits=play.notes["credits"])
     got = 0
     try:
         replies = yield from ask
@@ -198,7 +198,7 @@ def _free_takes(play: Play, sender: Sender, what: tuple[Any, ...]) -> Do[None, A
         yield from replies.close()
     finally:
         if entry.outcome is Pending:
-            entry.gave_up = True
+            entry.sender_left = True
 
 
 SCENARIOS = (reentrant, concurrency, pools, streams)

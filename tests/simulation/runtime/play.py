@@ -77,7 +77,7 @@ class Play:
         system_of(self.system).create = recorded  # type: ignore[method-assign]
         sim.always(self.ledger.check, name="the ledger")
         if seed % 5 == 4:
-            # Then all messages travel in letters, of all actors.
+            # Then all messages travel in envelopes, of all actors.
             self.system.events.subscribe(self.heard.append)
 
     def keep(self, what: Any) -> None:
@@ -146,7 +146,7 @@ class Play:
         pauses: float = 0.5,
         stops: float = 0.0,
         swallows: float = 0.0,
-        patience: float = 0.3,
+        timeouts: float = 0.3,
         kinds: str = "qsf",
     ) -> Job:
         """Draw a message that pauses, sends to those *further* on, fails, or stops its actor."""
@@ -161,7 +161,7 @@ class Play:
                 further=further[place + 1 :], failures=failures, fails=fails, kinds=kinds
             )
             if self.chance(0.6):
-                timeout = self.pause() if self.chance(patience) else None
+                timeout = self.pause() if self.chance(timeouts) else None
                 acts.append(("ask", further[place], job, timeout))
             else:
                 acts.append(("tell", further[place], job))
@@ -178,7 +178,7 @@ class Play:
         count: int,
         *,
         options: Callable[[], SendOptions | None] = lambda: None,
-        patience: float = 0.3,
+        timeouts: float = 0.3,
         chains: bool = True,
         **job: Any,
     ) -> list[Step]:
@@ -188,7 +188,7 @@ class Play:
         def ask() -> tuple[Any, ...]:
             place = self.random.randrange(len(names))
             further = names[place + 1 :] if chains else ()
-            timeout = self.pause() if self.chance(patience) else None
+            timeout = self.pause() if self.chance(timeouts) else None
             return names[place], self.some_job(further=further, **job), timeout, options()
 
         for _ in range(count):

@@ -77,7 +77,7 @@ class Shop(Cluster):
             subscription = Subscription(self.notes, group, max_attempts=MAX_ATTEMPTS, lease=LEASE)
             worker = partial(Worker, self.record, subscription, declares=True)
             await process.system.spawn(worker, group)
-            self.record.begins.setdefault(group, len(self.record.places))
+            self.record.begins.setdefault(group, len(self.record.positions))
         return process
 
     async def publish(self, system: ActorSystem, key: str) -> None:
@@ -133,7 +133,7 @@ async def processes_in_calm(play: Play) -> None:
     await shop.trouble(LOSSES)
     await asyncio.gather(*tasks)
     await asyncio.sleep(SESSION_TIMEOUT)
-    play.ledger.demand(sorted(heard) == sorted(shop.record.places), "all hear all, once", heard)
+    play.ledger.demand(sorted(heard) == sorted(shop.record.positions), "all hear all, once", heard)
     shop.demand_all_handled("members that wait are woken for a message")
     await shop.ends()
 

@@ -111,8 +111,11 @@ class Shop(Cluster):
 
     def unaccounted(self) -> list[int]:
         """List what was told, and is neither begun nor a dead letter."""
-        letters = [each for process in self.processes for each in process.system.dead_letters]
-        known = {each.number for each in [*self.begun, *(letter.message for letter in letters)]}
+        dead_letters = [each for process in self.processes for each in process.system.dead_letters]
+        known = {
+            each.number
+            for each in [*self.begun, *(dead_letter.message for dead_letter in dead_letters)]
+        }
         return [number for number in self.told if number not in known]
 
 

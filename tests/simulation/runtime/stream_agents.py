@@ -52,7 +52,7 @@ class Bank:
         self.is_server = play.chance(0.3)  # then each message takes a moment
         self.partitions = play.random.randint(1, 3)
         self.numbers: list[list[int]] = [[], [], []]  # of the deals in each partition
-        self.places: dict[str, int] = {}  # the partition of each account
+        self.partition_of: dict[str, int] = {}  # the partition of each account
         self.latest = Counter[str]()  # the last deal of each account that was begun
         self.attempts = Counter[int]()
         self.handled: dict[int, Deal] = {}  # in this order
@@ -68,7 +68,7 @@ class Bank:
         if deal is not message:
             self.asked.add(deal.number)
         self.numbers[partition].append(deal.number)
-        self.places[deal.account] = partition
+        self.partition_of[deal.account] = partition
 
     def begins(self, deal: Deal) -> None:
         """Learn that an agent begins with a deal."""
@@ -87,13 +87,13 @@ class Bank:
         self.workers.append(worker)
         return worker
 
-    def letters(self) -> list[Any]:
+    def dead_letters(self) -> list[Any]:
         """List the dead letters of all workers."""
         return [each for system in self.play.world.systems for each in system.dead_letters]
 
-    def given_up(self) -> set[str]:
+    def dead_lettered(self) -> set[str]:
         """List the events of which agents made dead letters."""
-        reasons = " ".join(each.reason for each in self.letters())
+        reasons = " ".join(each.reason for each in self.dead_letters())
         return set(re.findall(r"deals/\d+/\d+", reasons))
 
     def number_of(self, event: str) -> int:
@@ -102,23 +102,25 @@ class Bank:
         return self.numbers[int(partition)][int(offset)]
 
     def is_done(self, event: str) -> bool:
-        """Tell whether an event has been handled, or was given up."""
+        """Tell whether an event has been handled, or was dead-lettered."""
         number = self.number_of(event)
-        return number in self.handled or number in self.failed or event in self.given_up()
+        return number in self.handled or number in self.failed or event in self.dead_lettered()
 
     def counted(self) -> list[Deal]:
         """List the deals that were handled in time, in the order of their partitions."""
-        given_up = {*map(self.number_of, self.given_up())}
-        numbers = [number for each in self.numbers for number in each if number not in given_up]
+        dead_lettered = {*map(self.number_of, self.dead_lettered())}
+        numbers = [
+            number for each in self.numbers for number in each if number not in dead_lettered
+        ]
         return [self.handled[number] for number in numbers if number in self.handled]
 
     def recount(self) -> tuple[dict[str, int], dict[str, dict[datetime, int]], set[int]]:
         """Count the deals in a plain loop; list those that came too late."""
         sums, late = Counter[str](), set[int]()
-        windows: dict[str, Counter[int]] = {account: Counter() for account in self.places}
+        windows: dict[str, Counter[int]] = {account: Counter() for account in self.partition_of}
         clocks = Counter[int]()
         for deal in self.counted():
-            partition, start = self.places[deal.account], deal.at // SIZE * SIZE
+            partition, start = self.partition_of[deal.account], deal.at // SIZE * SIZE
             clock = clocks[partition] = max(clocks[partition], deal.at)
             sums[deal.account] += deal.cents
             if clock < start + SIZE + LATE:
@@ -129,7 +131,7 @@ class Bank:
             account: {
                 EPOCH + timedelta(seconds=start): cents
                 for start, cents in each.items()
-                if clocks[self.places[account]] < start + SIZE + LATE
+                if clocks[self.partition_of[account]] < start + SIZE + LATE
             }
             for account, each in windows.items()
         }
@@ -153,14 +155,16 @@ class Bank:
                 found = {key: worker.recent.windows(key) for key in worker.recent}
                 demand(found == recent, "windows equal a recount", found, recent)
         counted = {deal.number for deal in self.counted()}
-        letters = {each.message.number for each in self.letters() if each.target == "table recent"}
+        dead_letters = {
+            each.message.number for each in self.dead_letters() if each.target == "table recent"
+        }
         # One that several workers had may have been late only for one that did not count.
         others = {number for number in counted - late if self.attempts[number] == 1}
-        is_right = late <= letters and not letters & others
-        demand(is_right, "late events are dead letters", letters, late)
+        is_right = late <= dead_letters and not dead_letters & others
+        demand(is_right, "late events are dead letters", dead_letters, late)
         demand(self.heard == counted, "sinks get what was handled", self.heard, counted)
         self.play.seen["late"] += len(late)
-        self.play.seen["given up"] += len(self.given_up())
+        self.play.seen["dead-lettered"] += len(self.dead_lettered())
         for worker in self.workers:
             await worker.app.stop()
             worker.line.end()
@@ -323,13 +327,13 @@ class LineMember:
 
     def arrive(self) -> bool:
         """Let the broker have all acknowledgements, in order."""
-        goes_on = False
+        continues = False
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None
         while self.acknowledgements and not self.line.is_cut:
-            goes_on = self.member.acknowledge(*self.acknowledgements.pop(0))
-        return goes_on
+            continues = self.member.acknowledge(*self.acknowledgements.pop(0))
+        return continues
 
     def leave(self, *, is_tried: bool = True) -> None:
         self.arrive()

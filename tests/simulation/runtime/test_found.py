@@ -76,7 +76,7 @@ def test_an_actor_with_a_mailbox_of_its_own_that_is_stopped_twice_ends_once(worl
         ref = await system.spawn(partial(Waits, log), mailbox=MemoryMailbox(3))
         await ref.tell("wait")
         await asyncio.sleep(1)
-        await ref.stop()  # waits behind the mail
+        await ref.stop()  # waits behind the messages
         await ref.stop("now")
         await ref.join()
 
@@ -186,8 +186,8 @@ def test_the_ask_of_an_actor_that_is_left_behind_leaves_no_timer() -> None:
     assert verdict.failure is None, verdict.failure
 
 
-class Insists(Actor[str]):
-    """Goes on although it was cancelled."""
+class IgnoresCancellation(Actor[str]):
+    """Continues although it was cancelled."""
 
     async def on_receive(self, message: str) -> None:
         try:
@@ -201,19 +201,19 @@ async def _for_ever() -> None:
     await asyncio.get_running_loop().create_future()
 
 
-async def _crashes_while_it_insists(sim: Simulation) -> None:
-    ref = await sim.system.spawn(Insists, "a", reentrant=True)
+async def _crashes_while_it_ignores_cancellation(sim: Simulation) -> None:
+    ref = await sim.system.spawn(IgnoresCancellation, "a", reentrant=True)
     await ref.tell("go")
     await asyncio.sleep(1)
     await ref.stop("now")
     await asyncio.sleep(1)
-    assert _timers(sim)  # its patience
+    assert _timers(sim)  # its grace period
     sim.crash(ref)
     assert not _timers(sim)
 
 
-def test_a_crash_ends_the_patience_with_handlers_that_overlap() -> None:
-    run = simulate(_crashes_while_it_insists)
+def test_a_crash_ends_the_grace_period_of_handlers_that_overlap() -> None:
+    run = simulate(_crashes_while_it_ignores_cancellation)
     assert run.error is None, run.error
 
 

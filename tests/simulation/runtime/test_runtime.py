@@ -64,7 +64,7 @@ MET: dict[str, tuple[str, ...]] = {
     "orchestration": ("ask: interrupted sender",),
     "all_together": ("ask: ActorStopped", "ask: AskTimeout", "ask: MessageDropped", "on_restart"),
     "states": ("a state loaded",),
-    "states_behind_mail": ("a state saved", "ask: Boom", "handlers overlap"),
+    "states_behind_messages": ("a state saved", "ask: Boom", "handlers overlap"),
     "virtual_failures": (
         "a virtual actor restarts",
         "ask: Boom",
@@ -85,7 +85,7 @@ MET: dict[str, tuple[str, ...]] = {
     "agents_in_trouble": (
         "again",
         "late",
-        "given up",
+        "dead-lettered",
         "a late acknowledgement",
         "crash",
         "stop",

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 from simulation.runtime.lives import DECIDER, Watcher
-from simulation.runtime.mail import Drops, Passes
+from simulation.runtime.mailboxes import Drops, Passes
 from simulation.runtime.workers import Worker
 
 from effactor import (

@@ -64,7 +64,7 @@ class Record:
 
     def __init__(self, play: Play) -> None:
         self.play = play
-        self.places: dict[int, int] = {}  # of each message, in the order of publishing
+        self.positions: dict[int, int] = {}  # of each message, in the order of publishing
         self.begins: dict[str, int] = {}  # how many messages there were before each group
         self.attempts: Counter[tuple[str, int]] = Counter()
         self.handled: Counter[tuple[str, int]] = Counter()
@@ -72,7 +72,7 @@ class Record:
 
     def published(self, note: Note) -> None:
         """Learn that the broker takes a message."""
-        self.places[note.number] = len(self.places) + 1
+        self.positions[note.number] = len(self.positions) + 1
 
     @contextmanager
     def handling(self, group: str, note: Note) -> Generator[None]:
@@ -80,11 +80,11 @@ class Record:
         what = group, note.number
         self.attempts[what] += 1
         if self.attempts[what] == 1:
-            place, latest = self.places[note.number], self._latest[group, note.key]
+            position, latest = self.positions[note.number], self._latest[group, note.key]
             self.play.ledger.demand(
-                place > latest, "the first deliveries of each key are in order", group, note
+                position > latest, "the first deliveries of each key are in order", group, note
             )
-            self._latest[group, note.key] = place
+            self._latest[group, note.key] = position
         else:
             self.play.seen["handled again"] += 1
         yield
@@ -95,11 +95,11 @@ class Record:
     def dead(self, group: str) -> set[int]:
         """List the messages of which a group has made dead letters."""
         return {
-            letter.message.number
+            dead_letter.message.number
             for system in self.play.world.systems
-            for letter in system.dead_letters
-            if isinstance(letter.message, Note)
-            and (f"/{group}" in letter.target or f" of {group} " in letter.reason)
+            for dead_letter in system.dead_letters
+            if isinstance(dead_letter.message, Note)
+            and (f"/{group}" in dead_letter.target or f" of {group} " in dead_letter.reason)
         }
 
     def left(self, group: str) -> list[int]:
@@ -109,7 +109,7 @@ class Record:
 
     def meant(self, group: str) -> list[int]:
         """List the messages that were published since a group has its first member."""
-        return list(self.places)[self.begins.get(group, len(self.places)) :]
+        return list(self.positions)[self.begins.get(group, len(self.positions)) :]
 
 
 class Watched(Broker):
@@ -133,7 +133,7 @@ class Watched(Broker):
     def join(
         self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
     ) -> Member:
-        self.record.begins.setdefault(str(subscription.group), len(self.record.places))
+        self.record.begins.setdefault(str(subscription.group), len(self.record.positions))
         return WatchedMember(self, subscription, self._broker.join(subscription, wake))
 
     async def latest(self, topic: Topic[Any]) -> dict[Any, Any]:
@@ -355,7 +355,7 @@ async def topics_in_calm(play: Play) -> None:
         await office.member(group)
     await asyncio.gather(*tasks)
     await asyncio.sleep(10 * LEASE)
-    numbers = list(office.record.places)
+    numbers = list(office.record.positions)
     for group in office.groups:
         counts = [office.record.handled[group, n] for n in office.record.meant(group)]
         play.ledger.demand({1}.issuperset(counts), "without faults, exactly once", group, counts)

@@ -130,25 +130,25 @@ async def virtual_failures(play: Play) -> None:
     async def awaits(sender: ToVirtual) -> None:
         for _ in range(4):
             id_ = play.random.choice((FAILING, SOUND))
-            patience = play.pause() if play.chance(0.3) else None
+            timeout = play.pause() if play.chance(0.3) else None
             if play.chance(0.2):
                 await asyncio.sleep(play.pause())
             if play.chance(0.5):
                 await sender.tell(sender.ref(id_), job(id_))
             else:
-                await sender.ask(sender.ref(id_), job(id_), patience)
+                await sender.ask(sender.ref(id_), job(id_), timeout)
 
     @program
     def runs(sender: ToVirtual) -> Do[None]:
         for _ in range(4):
             id_ = play.random.choice((FAILING, SOUND))
-            patience = play.pause() if play.chance(0.3) else None
+            timeout = play.pause() if play.chance(0.3) else None
             if play.chance(0.2):
                 yield from free_sleep(play.pause())
             if play.chance(0.5):
                 yield from sender.free_tell_it(id_, job(id_))
             else:
-                yield from sender.free_ask_it(id_, job(id_), patience)
+                yield from sender.free_ask_it(id_, job(id_), timeout)
 
     for number in range(3):
         name = f"client-{number}"

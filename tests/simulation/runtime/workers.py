@@ -76,7 +76,7 @@ class Worker(Recorded):
     What a job's acts mean: `("pause", seconds)` waits; `("fail", kind)` raises;
     `("tell", name, job)` and `("ask", name, job, timeout)` send; `("stop", mode)` stops the
     actor itself; `("join", name)` waits for another one's end; `("swallow", seconds)` waits and
-    goes on when it is cancelled, once.
+    continues when it is cancelled, once.
 
     Attributes:
         limit: How many of its handlers may overlap; None for any number.
@@ -96,7 +96,7 @@ class Worker(Recorded):
                     raise FAILURES[act[1]](job.number)
                 if act[0] == "tell":
                     self.sender.tell_nowait(self.play.refs[act[1]], act[2])
-            self.play.ledger.goes_on(life)
+            self.play.ledger.resumes(life)
         return job.number
 
     @handler
@@ -113,7 +113,7 @@ class Worker(Recorded):
             self.begins(life, job)
             for act in job.acts:
                 await self.act(life, act)
-                self.play.ledger.goes_on(life)
+                self.play.ledger.resumes(life)
         return job.number
 
     async def act(self, life: Life, act: Act) -> None:
@@ -125,7 +125,7 @@ class Worker(Recorded):
                 try:
                     await asyncio.sleep(seconds)
                 except asyncio.CancelledError:
-                    self.play.ledger.goes_on(life)
+                    self.play.ledger.resumes(life)
                     await asyncio.sleep(seconds)
             case ("fail", kind):
                 raise FAILURES[kind]
@@ -161,7 +161,7 @@ class Worker(Recorded):
                         yield from free_join(self.play.refs[name])
                     case _:
                         raise AssertionError(act)
-                self.play.ledger.goes_on(life)
+                self.play.ledger.resumes(life)
         return job.number
 
 

@@ -23,8 +23,8 @@ from effactor.interpreters import Run
 from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import Conditions
-from effactor_interpreters.simulation.choices.script import Following
-from effactor_interpreters.simulation.events.events import Beginning, Delivery, Firing, Return
+from effactor_interpreters.simulation.choices.script import FollowingChoices
+from effactor_interpreters.simulation.events.events import Beginning, Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor.interpreters import Faults, Simulation
-    from effactor_interpreters.simulation.events.events import Event
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.events.in_flight import Order
     from effactor_interpreters.simulation.scenario.run import Scenario
 
@@ -217,7 +217,7 @@ class _Guide:
                 self.missed = instead, f"the simulator has {here}"
                 raise _OffTrack
 
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose."""
         self.check()
         if len(options) == 1:
@@ -226,7 +226,7 @@ class _Guide:
         self.chosen[position] = index
         return index
 
-    def _choose(self, position: int, options: Sequence[Event]) -> int:
+    def _choose(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         if self.expected.is_over:
             return 0
         if position in self._prefix:
@@ -239,7 +239,7 @@ class _Guide:
             self.guesses.append((position, others))
         return ranked[0][1]
 
-    def _rank(self, event: Event, first: int) -> tuple[int, int]:
+    def _rank(self, event: SimulatedEvent, first: int) -> tuple[int, int]:
         """Say how soon an event is due: the smaller, the sooner."""
         if isinstance(event, Return | Beginning | WakeUp):
             return 0, -event.order[0]  # live, these happen at once
@@ -250,13 +250,13 @@ class _Guide:
             return self._certainty(event, when)
         return (3, when) if when < _NEVER else (4, 0)
 
-    def _certainty(self, event: Event, when: int) -> tuple[int, int]:
+    def _certainty(self, event: SimulatedEvent, when: int) -> tuple[int, int]:
         """Rank an event that is due now: later if another event could have the same effect."""
         if isinstance(event.subject, StopRequest):
             return 1, 1
         return (1, 2) if self.expected.is_left_over(when) else _EXACT
 
-    def _due(self, event: Event) -> int:
+    def _due(self, event: SimulatedEvent) -> int:
         """Return the index of the occurrence that an event would cause, as it did live."""
         find, subject = self.expected.find, event.subject
         lane = (event.target, "", "")
@@ -266,7 +266,7 @@ class _Guide:
             stopped = find(lane, lambda o: o.kind == "stopped")
             return min(stopped, self.expected.first_left_over(event.target))
         _, noted = event.noted()
-        if isinstance(noted, SystemMessage) or not isinstance(event, Delivery):
+        if isinstance(noted, SystemMessage) or not isinstance(event, MessageArrival):
             return _NEVER
         text, senders = canonical(noted), {"", self.expected.who(event.source)}
 
@@ -358,7 +358,7 @@ def conform(
 
 def _unheard(run: Run[Any], trials: Trials) -> Run[Any]:
     """Run it again without the listener, as a replay of its token does."""
-    plain = trials.once(Following(run.recorded.tape_deviations, strict=False), 0)
+    plain = trials.once(FollowingChoices(run.recorded.tape_deviations, strict=False), 0)
     # Messages to a stopped actor are sent only if somebody listens for dead letters.
     ours, theirs = plain.recorded, run.recorded
     return plain if (ours.choices, ours.widths) == (theirs.choices, theirs.widths) else run

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor.faults._fault import Recorded
-    from effactor_interpreters.simulation.events.events import Event
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
 
@@ -39,7 +39,7 @@ class Chooser(Protocol):
     as `uniform`.
     """
 
-    def __call__(self, position: int, options: Sequence[Event], /) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent], /) -> int:
         """Return an index into *options*, of which there are at least two."""
         ...
 
@@ -64,7 +64,7 @@ class Tape:
         self.sees_all: bool = getattr(chooser, "sees_all", False)
         self.footprints: Footprints | None = getattr(chooser, "footprints", None)
 
-    def choose(self, options: Sequence[Event], faults: Sequence[FaultEvent] = ()) -> int:
+    def choose(self, options: Sequence[SimulatedEvent], faults: Sequence[FaultEvent] = ()) -> int:
         """Take one of *options*, or one of *faults*, which come after them."""
         offered = [*options, *faults] if faults else options
         index = self.chooser(len(self.choices), offered)
@@ -74,7 +74,7 @@ class Tape:
             self.position += index < len(options) and len(options) > 1
         return index
 
-    def fault(self, spared: Event, faults: list[FaultEvent]) -> int | None:
+    def fault(self, spared: SimulatedEvent, faults: list[FaultEvent]) -> int | None:
         """Choose whether a fault happens within a step, and which.
 
         Args:
@@ -94,7 +94,7 @@ class Tape:
         return None if index == 0 else index - 1
 
 
-def default(_position: int, _options: Sequence[Event]) -> int:
+def default(_position: int, _options: Sequence[SimulatedEvent]) -> int:
     """Choose the default everywhere."""
     return 0
 
@@ -111,13 +111,13 @@ class UniformRandom:
     def __init__(self, seed: str) -> None:
         self.uniform: Callable[[], float] = random.Random(seed).random  # schedules are no secrets
 
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Draw one."""
         return int(self.uniform() * len(options))
 
 
 @dataclass(eq=False)
-class Following:
+class FollowingChoices:
     """Follows recorded deviations, and the default elsewhere.
 
     Args:
@@ -130,7 +130,7 @@ class Following:
     strict: bool
     footprints: Footprints | None = None
 
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take what was recorded."""
         index = self.deviations.get(position, 0)
         if index < len(options):
@@ -144,7 +144,9 @@ class Following:
 Mode: TypeAlias = Literal["strict", "places", "guided"]
 """How a script is followed: exactly, at its places as far as they exist, or by identity."""
 
-Place: TypeAlias = Literal["step", "before effect", "after effect", "call", "time", "after event"]
+FaultPlace: TypeAlias = Literal[
+    "step", "before effect", "after effect", "call", "time", "after event"
+]
 
 
 IDENTITY_BYTES: Final = 6
@@ -154,7 +156,7 @@ _NUMBERED: Final = re.compile(r"#\w+")
 _DIGITS: Final = re.compile(r"\d+")
 
 
-def identity(event: Event) -> int:
+def identity(event: SimulatedEvent) -> int:
     """Hash what an event is, equally in every process.
 
     In parts, so that a changed program's events are recognised: numbers shift when something
@@ -180,7 +182,7 @@ def unnumbered(path: str) -> str:
     return _NUMBERED.sub("", path)
 
 
-def _what(event: Event) -> str:
+def _what(event: SimulatedEvent) -> str:
     kind = event.kind
     if event.key[-1] == "take":
         return "take"  # what it is shows only when it is taken
@@ -238,7 +240,7 @@ class RecordedFault:
 
     kind: Recorded
     target: str
-    place: Place
+    place: FaultPlace
     at: int
     events: int = 0
     message: int = 0
@@ -288,7 +290,7 @@ class Retracing:
         self.script: Script = script
         self.mode: Mode = mode
 
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take what happened."""
         if self.mode == "guided":
             return self._by_identity(options)
@@ -305,7 +307,7 @@ class Retracing:
             self.forced += 1
         return min(deviation.index, len(options) - 1)
 
-    def _by_identity(self, options: Sequence[Event]) -> int:
+    def _by_identity(self, options: Sequence[SimulatedEvent]) -> int:
         default = identity(options[0])
         for position, deviation in self.left.items():
             if deviation.default != default:
@@ -316,7 +318,7 @@ class Retracing:
                     return index
         return 0
 
-    def _check(self, deviation: Deviation, options: Sequence[Event]) -> None:
+    def _check(self, deviation: Deviation, options: Sequence[SimulatedEvent]) -> None:
         position, index = deviation.position, deviation.index
         if index >= len(options):
             self.forced += 1  # the scenario may swallow what is raised here
@@ -341,7 +343,7 @@ class Moment(NamedTuple):
     """
 
     position: int
-    options: tuple[Event, ...]
+    options: tuple[SimulatedEvent, ...]
     taken: int
 
 
@@ -355,7 +357,7 @@ class Watching(Retracing):
         self._tell = tell
 
     @override
-    def __call__(self, position: int, options: Sequence[Event]) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         index = super().__call__(position, options) if len(options) > 1 else 0
         self._tell(Moment(position, tuple(options), index))
         return index

@@ -25,7 +25,7 @@ from effactor_interpreters.simulation.choices.conditions import TASK_ORDERS, Con
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
     Deviation,
-    Place,
+    FaultPlace,
     RecordedFault,
     Script,
 )
@@ -40,7 +40,7 @@ PREFIX: Final = "ef5:"
 _OLD: Final = ("ef1:", "ef2:", "ef3:", "ef4:")
 _JITTERS: Final = 1000
 """Parts of a sleep's time, as tokens count them."""
-_PLACES: Final[tuple[Place, ...]] = get_args(Place)
+_PLACES: Final[tuple[FaultPlace, ...]] = get_args(FaultPlace)
 
 SEED_BITS: Final = 1024
 """A seed is at most 2 to this power."""
@@ -160,7 +160,7 @@ def decode(token: str, scenario: str | None) -> Recording:
         data = base64.b64decode(text + "=" * (-len(text) % 4), altchars=b"-_", validate=True)
         if zlib.crc32(data[:-2]).to_bytes(4, "big")[:2] != data[-2:]:
             raise ValueError
-        written = _read(_Reader(data[:-2]), scenario)
+        written = _read(_TokenReader(data[:-2]), scenario)
     except (IndexError, OverflowError, ValueError):
         raise BadToken(token, "it is damaged; copy the complete token") from None
     if written is None:
@@ -173,7 +173,7 @@ def decode(token: str, scenario: str | None) -> Recording:
     return written
 
 
-def _read(reader: _Reader, scenario: str | None) -> Recording | None:
+def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
     conditions, order = divmod(reader.varint(), len(TASK_ORDERS))
     failed, delivery = divmod(conditions, len(ORDERS))
     jitter, max_delay = reader.varint() / _JITTERS, float(reader.text())
@@ -220,7 +220,7 @@ def _varint(data: bytearray, number: int) -> None:
     data.append(number)
 
 
-class _Reader(BytesIO):
+class _TokenReader(BytesIO):
     """Reads what a token was made of; IndexError where it ends too early, or a number too late."""
 
     def varint(self) -> int:

@@ -1,4 +1,4 @@
-"""`InFlight`: messages, replies and beginnings under way, and in which order they may arrive.
+"""`EventsInFlight`: messages, replies and beginnings under way, and in which order they may arrive.
 
 `fifo` keeps the order of one sender and one receiver; `causal` also that of a message and
 all that its sender knew of when it was sent (Birman, Joseph, "Reliable Communication in the
@@ -15,10 +15,10 @@ from effactor_interpreters.runtime.messages.system_messages import START, System
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Beginning,
-    Delivery,
-    Event,
+    MessageArrival,
     Return,
-    Taking,
+    SimulatedEvent,
+    TakingFromInbox,
     Unstashed,
     takings,
 )
@@ -37,18 +37,18 @@ Order: TypeAlias = Literal["fifo", "causal", "unordered"]
 ORDERS: Final[tuple[Order, ...]] = get_args(Order)
 
 
-def any_of(line: list[Delivery]) -> list[Delivery]:
+def any_of(line: list[MessageArrival]) -> list[MessageArrival]:
     """List what may arrive next from one sender where messages are unordered.
 
     The runtime's own items stay where they are, and so does what is behind them.
     """
-    found: list[Delivery] = []
+    found: list[MessageArrival] = []
     for event in line:
         if isinstance(event.subject, SystemMessage):
             if not found:
                 found.append(event)
             break
-        if not event.withdrawn():
+        if not event.is_cancelled():
             found.append(event)
     return [event for event in found if event.enabled()]
 
@@ -58,12 +58,12 @@ class Causality:
 
     def __init__(self) -> None:
         # Dicts in place of sets: their order is that of insertion, everywhere.
-        self._pending: dict[Event, None] = {}
-        self._known: dict[str, dict[Event, None]] = {}
-        self._carried: dict[Event, dict[Event, None]] = {}
+        self._pending: dict[SimulatedEvent, None] = {}
+        self._known: dict[str, dict[SimulatedEvent, None]] = {}
+        self._carried: dict[SimulatedEvent, dict[SimulatedEvent, None]] = {}
         self._runs: list[Run] = []
 
-    def sent(self, event: Event) -> None:
+    def sent(self, event: SimulatedEvent) -> None:
         """Learn that a message has been sent."""
         known = self._of(event.source)
         self._carried[event] = dict(known)
@@ -79,37 +79,37 @@ class Causality:
         self._known[run.path] = dict(known)
         self._runs.append(run)
 
-    def may_happen(self, event: Event) -> bool:
+    def may_happen(self, event: SimulatedEvent) -> bool:
         """Tell whether all messages to the same target have arrived that its sender knew of."""
         return not any(
             before.target == event.target and before in self._pending and not _is_void(before)
             for before in self._carried.get(event, ())
         )
 
-    def over(self, event: Event, *, happened: bool) -> None:
+    def over(self, event: SimulatedEvent, *, happened: bool) -> None:
         """Learn that a message has arrived, or is lost."""
         self._pending.pop(event, None)
         carried = self._carried.pop(event, None)
         if happened and carried:
             self._of(event.target).update(carried)
 
-    def _of(self, path: str) -> dict[Event, None]:
+    def _of(self, path: str) -> dict[SimulatedEvent, None]:
         known = self._known.get(path, {})
         known = {event: None for event in known if event in self._pending}
         self._known[path] = known
         return known
 
 
-def _is_void(event: Event) -> bool:
-    if isinstance(event, Delivery):
-        return event.withdrawn()
+def _is_void(event: SimulatedEvent) -> bool:
+    if isinstance(event, MessageArrival):
+        return event.is_cancelled()
     return isinstance(event, Return) and bool(event.reply.done())
 
 
 _DEFAULT_ORDER: Final = attrgetter("order")
 
 
-class InFlight:
+class EventsInFlight:
     """All events that may still happen, but for timers."""
 
     __slots__ = ("_causality", "_in_order", "_inboxes", "_lines", "_loose", "_unstashed")
@@ -117,14 +117,14 @@ class InFlight:
     def __init__(self, order: Order) -> None:
         self._in_order = order != "unordered"
         self._causality: Causality | None = Causality() if order == "causal" else None
-        self._lines: dict[Channel, list[Delivery]] = {}  # none is empty
-        self._unstashed: dict[Cell, deque[Unstashed]] = {}  # before other mail, in order
-        self._loose: list[Event] = []  # replies, and programs that begin
+        self._lines: dict[Channel, list[MessageArrival]] = {}  # none is empty
+        self._unstashed: dict[Cell, deque[Unstashed]] = {}  # before other messages, in order
+        self._loose: list[SimulatedEvent] = []  # replies, and programs that begin
         self._inboxes: dict[ConfiguredCell, None] = {}  # those that have something
 
     # ------------------------------------------------------------ what is sent
 
-    def send(self, event: Delivery, *, first: bool = False) -> None:
+    def send(self, event: MessageArrival, *, first: bool = False) -> None:
         """Let a message arrive.
 
         Args:
@@ -153,26 +153,26 @@ class InFlight:
         """Let an actor handle stashed messages again, in order, before all other messages."""
         self._unstashed.setdefault(cell, deque()).extendleft(reversed(events))
 
-    def has_mail(self, cell: ConfiguredCell) -> None:
+    def inbox_has_messages(self, cell: ConfiguredCell) -> None:
         """Learn that an actor's own inbox has something."""
         self._inboxes[cell] = None
 
     # ------------------------------------------------------------ what may happen
 
-    def ready(self, held: Callable[[Any], bool] | None) -> list[Event]:
+    def ready(self, held: Callable[[Any], bool] | None) -> list[SimulatedEvent]:
         """List what may happen next, in the default order.
 
         Args:
             held: Says of an envelope in an inbox whether a fault holds it up; None if none does.
         """
-        ready: list[Event] = []
+        ready: list[SimulatedEvent] = []
         unstashed, in_order = self._unstashed, self._in_order
         if unstashed:
             ready += self._put_back_first()
         for line in self._lines.values():
             first = line[0]
-            if first.withdrawn():
-                self._forget_withdrawn()
+            if first.is_cancelled():
+                self._forget_cancelled()
                 return self.ready(held)
             if unstashed and first.cell in unstashed and not first.urgent:
                 continue
@@ -196,10 +196,10 @@ class InFlight:
             ready.sort(key=_DEFAULT_ORDER)
         return ready
 
-    def _put_back_first(self) -> list[Event]:
-        found: list[Event] = []
+    def _put_back_first(self) -> list[SimulatedEvent]:
+        found: list[SimulatedEvent] = []
         for cell, line in list(self._unstashed.items()):
-            while line and line[0].withdrawn():
+            while line and line[0].is_cancelled():
                 line.popleft()
             if not line:
                 del self._unstashed[cell]
@@ -207,8 +207,8 @@ class InFlight:
                 found.append(line[0])
         return found
 
-    def _takings(self, held: Callable[[Any], bool] | None) -> list[Event]:
-        found: list[Event] = []
+    def _takings(self, held: Callable[[Any], bool] | None) -> list[SimulatedEvent]:
+        found: list[SimulatedEvent] = []
         for taker in list(self._inboxes):
             takes = takings(taker, held, in_order=self._in_order)
             if takes is None:
@@ -217,27 +217,27 @@ class InFlight:
                 found += takes
         return found
 
-    def _forget_withdrawn(self) -> None:
+    def _forget_cancelled(self) -> None:
         for channel, line in list(self._lines.items()):
-            while line and line[0].withdrawn():
+            while line and line[0].is_cancelled():
                 del line[0]
             if not line:
                 del self._lines[channel]
 
-    def pending(self) -> list[Event]:
+    def pending(self) -> list[SimulatedEvent]:
         """List all that may still happen, now or later."""
-        events: list[Event] = [*self._messages()]
+        events: list[SimulatedEvent] = [*self._messages()]
         for taker in self._inboxes:
             queue: Any = taker.queue
             if queue is None:
                 continue
             candidates = getattr(queue.inbox, "candidates", None)
             shown = 0 if candidates is None else queue.waiting
-            if len(queue) > shown:  # a request to stop, or mail in a user's own inbox
-                events.append(Taking(taker, None))
+            if len(queue) > shown:  # a request to stop, or messages in a user's own inbox
+                events.append(TakingFromInbox(taker, None))
             if candidates is not None:
                 wanted = (e for e in candidates() if e.reply is None or not e.reply.is_over)
-                events += [Taking(taker, envelope) for envelope in wanted]
+                events += [TakingFromInbox(taker, envelope) for envelope in wanted]
         return events + [event for event in self._loose if not _is_void(event)]
 
     def receivers(self, system: System) -> list[str]:
@@ -249,38 +249,38 @@ class InFlight:
         """Tell whether a message is under way to an actor of a system."""
         return any(event.cell.system is system for event in self._messages())
 
-    def _messages(self) -> Iterator[Delivery]:
-        lines: list[Iterable[Delivery]] = [*self._unstashed.values(), *self._lines.values()]
-        return (event for line in lines for event in line if not event.withdrawn())
+    def _messages(self) -> Iterator[MessageArrival]:
+        lines: list[Iterable[MessageArrival]] = [*self._unstashed.values(), *self._lines.values()]
+        return (event for line in lines for event in line if not event.is_cancelled())
 
     # ------------------------------------------------------------ what happens, or is lost
 
-    def over(self, event: Event, *, happened: bool) -> None:
+    def over(self, event: SimulatedEvent, *, happened: bool) -> None:
         """Take out what is not under way any more.
 
         Args:
             happened: Whether it arrives; it is lost otherwise.
         """
-        if type(event) is Delivery:
+        if type(event) is MessageArrival:
             line = event.line
             line.remove(event)
             if not line:
                 del self._lines[event.channel]
         elif isinstance(event, Unstashed):
             _ = self._unstashed[event.cell].popleft()
-        elif not isinstance(event, Taking):
+        elif not isinstance(event, TakingFromInbox):
             self._loose.remove(event)
         if self._causality is not None:
             self._causality.over(event, happened=happened)
 
-    def lose_mail(self, cell: Cell) -> list[Delivery]:
+    def lose_messages(self, cell: Cell) -> list[MessageArrival]:
         """Remove all messages to an actor; the runtime's own items stay."""
         sent = [event for line in self._lines.values() for event in line if event.cell is cell]
         lost = [e for e in sent if not isinstance(e.subject, SystemMessage) or e.subject is START]
         for event in lost:
             self.over(event, happened=False)
         lost += self._unstashed.pop(cell, ())
-        return [event for event in lost if not event.withdrawn()]
+        return [event for event in lost if not event.is_cancelled()]
 
     def redirect(self, cell: Cell, made: Cell) -> None:
         """Send what is under way to a crashed actor to the one that has replaced it."""

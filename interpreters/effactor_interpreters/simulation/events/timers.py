@@ -48,7 +48,7 @@ def ending(what: str, source: str = "", *, past: bool = False) -> str:
 
 
 @dataclass(slots=True, eq=False, repr=False)
-class VirtualTimer:
+class SimulatedTimer:
     """A timer of the simulated world.
 
     Attributes:
@@ -90,7 +90,7 @@ class VirtualTimer:
         """Make sure that it never fires."""
         self.cancelled = True
 
-    def is_before(self, other: VirtualTimer, *, beats: bool, exact: bool = False) -> bool:
+    def is_before(self, other: SimulatedTimer, *, beats: bool, exact: bool = False) -> bool:
         """Tell whether it has to fire, or be cancelled, before another may fire.
 
         Args:
@@ -103,29 +103,30 @@ class VirtualTimer:
             return self < other
         return (self.latest if other.latest > other.when else self.when) < other.when
 
-    def __lt__(self, other: VirtualTimer) -> bool:
+    def __lt__(self, other: SimulatedTimer) -> bool:
         return self.when < other.when or (self.when == other.when and self.seq < other.seq)
 
 
-class Timers:
+class SimulatedTimers:
     """All timers that are set.
 
     Attributes:
         heap: They, the next one first, and some that were cancelled.
-        recent: The timers for `Reach`, which removes cancelled ones and sleeps that may be late.
+        recent: The timers for `TimerReach`, which removes cancelled ones and sleeps that may be
+            late.
     """
 
     def __init__(self, *, exact: bool) -> None:
-        self.heap: list[VirtualTimer] = []
-        self.recent: list[VirtualTimer] = []
+        self.heap: list[SimulatedTimer] = []
+        self.recent: list[SimulatedTimer] = []
         self._exact = exact
 
-    def add(self, timer: VirtualTimer) -> None:
+    def add(self, timer: SimulatedTimer) -> None:
         """Set *timer*."""
         heapq.heappush(self.heap, timer)
         self.recent.append(timer)
 
-    def due(self, paused: Collection[str] = (), *, beats: bool = False) -> list[VirtualTimer]:
+    def due(self, paused: Collection[str] = (), *, beats: bool = False) -> list[SimulatedTimer]:
         """List the timers that may be next, the earliest first; none of an actor that is paused."""
         heap = self.heap
         while heap and heap[0].cancelled:
@@ -140,21 +141,21 @@ class Timers:
         timers = sorted(t for t in heap if not t.cancelled and t.source not in paused)
         return self._next_of(timers, beats=beats)
 
-    def pending(self) -> list[VirtualTimer]:
+    def pending(self) -> list[SimulatedTimer]:
         """List all that are set, in no order that means anything."""
         return [timer for timer in self.heap if not timer.cancelled]
 
-    def move(self, moved: Iterable[tuple[VirtualTimer, int]]) -> None:
+    def move(self, moved: Iterable[tuple[SimulatedTimer, int]]) -> None:
         """Give timers new deadlines."""
         for timer, when in moved:
             timer.latest += when - timer.when
             timer.when = when
         heapq.heapify(self.heap)
 
-    def _next_of(self, timers: list[VirtualTimer], *, beats: bool) -> list[VirtualTimer]:
+    def _next_of(self, timers: list[SimulatedTimer], *, beats: bool) -> list[SimulatedTimer]:
         """Find those that may be next among timers in the order of their deadlines."""
-        found: list[VirtualTimer] = []
-        on_time: list[VirtualTimer] = []
+        found: list[SimulatedTimer] = []
+        on_time: list[SimulatedTimer] = []
         for timer in timers:
             earlier = on_time if beats and not timer.is_pause else found
             if earlier and any(
@@ -167,7 +168,7 @@ class Timers:
         return found
 
 
-class Reach:
+class TimerReach:
     """Finds out which `max_delay` would let each timer fire.
 
     Whenever something happens that could have been late, all of the time until a timer's deadline
@@ -177,8 +178,8 @@ class Reach:
         needed: The least delay in all that each timer has needed, in nanoseconds.
     """
 
-    def __init__(self, timers: Timers) -> None:
-        self.needed: dict[VirtualTimer, int] = {}
+    def __init__(self, timers: SimulatedTimers) -> None:
+        self.needed: dict[SimulatedTimer, int] = {}
         self._timers = timers
         self._noted = -1, 0
 

@@ -1,6 +1,6 @@
-"""`WakeUp`: a task or handler that has waited goes on, in a step of its own.
+"""`WakeUp`: a task or handler that has waited resumes, in a step of its own.
 
-A step lasts from one wait to the next. Which of the tasks and handlers that are ready goes on
+A step lasts from one wait to the next. Which of the tasks and handlers that are ready resumes
 next, and whether a message comes between, is a choice; the default is asyncio's order, first in,
 first out. One that something else was preferred to comes after all the rest from then on, as work
 does that takes longer: so one deviation is enough for others to overtake it.
@@ -8,7 +8,7 @@ does that takes longer: so one deviation is enough for others to overtake it.
 Callbacks of `call_soon` stay in order: what became ready later comes after them. Code that
 makes, wakes or cancels tasks and then awaits `asyncio.sleep(0)` continues after these tasks.
 
-With `order="asyncio"` only the first of them may go on.
+With `order="asyncio"` only the first of them may resume.
 
 Code that calls `asyncio.sleep(0)` until something has happened is always ready. Once it comes
 back to the same place with the same variables, although nothing else has happened, it waits, as
@@ -28,12 +28,12 @@ from typing_extensions import override
 
 from effactor.errors import Livelock
 from effactor_interpreters.fibers.signals import frames_of
-from effactor_interpreters.simulation.events.events import SCENARIO, Event, Firing, short
+from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Sequence
 
-    from effactor_interpreters.simulation.sandbox.loop import Callback
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _BEFORE_TIMERS: Final = 100
@@ -53,23 +53,23 @@ LATE: Final = 100
 
 
 @dataclass(slots=True, eq=False, repr=False)
-class WakeUp(Event):
-    """A task, handler or callback that is ready goes on.
+class WakeUp(SimulatedEvent):
+    """A task, handler or callback that is ready resumes.
 
     Its source is itself; its target is whose memory it uses: an actor, a run or the scenario.
 
     Attributes:
-        callback: Lets it go on.
+        callback: Lets it resume.
         begins: Whether it is the first step of a task.
         waker: Path of the task or handler that has made or woken it; empty if that was none.
         is_callback: Whether what became ready later must come after it.
         is_late: Whether something else was preferred to it.
         since: When it became ready, in nanoseconds.
-        place: For one that has only let others go on, where it is: see `place_of`. Else None.
+        place: For one that has only let others run, where it is: see `place_of`. Else None.
     """
 
     _kind = "wake"
-    callback: Callback
+    callback: SimulatedHandle
     place: Any
     waker: str = ""
     begins: bool = False
@@ -103,7 +103,7 @@ class WakeUps:
     """The tasks and handlers that are ready.
 
     Attributes:
-        ready: Those that may go on, in the order in which they became ready.
+        ready: Those that may resume, in the order in which they became ready.
         waiting: Those that busy-wait.
         moves: How many steps have changed something, as far as that is known.
     """
@@ -145,11 +145,11 @@ class WakeUps:
         first = next((event for event in self.ready if event.target not in paused), None)
         return first is not None and first.order[1] < number
 
-    def among(self, others: list[Event], world: SimulatedWorld) -> list[Event]:
-        """Add those that may go on to what else may happen.
+    def among(self, others: list[SimulatedEvent], world: SimulatedWorld) -> list[SimulatedEvent]:
+        """Add those that may resume to what else may happen.
 
         Returns:
-            All of them, in the default order: who has let others go on comes after what was
+            All of them, in the default order: who has let others run comes after what was
             under way then.
         """
         ready = self.ready = [event for event in self.ready if not event.callback._cancelled]  # noqa: SLF001
@@ -170,8 +170,10 @@ class WakeUps:
             return [*others, *able, *late]
         return [*able, *others, *late]
 
-    def take_turn(self, world: SimulatedWorld, options: Sequence[Event], *, timers: bool) -> bool:
-        """Let those that busy-wait go on, if it is their turn.
+    def take_turn(
+        self, world: SimulatedWorld, options: Sequence[SimulatedEvent], *, timers: bool
+    ) -> bool:
+        """Let those that busy-wait resume, if it is their turn.
 
         Returns:
             False if something else has to happen first.

@@ -35,7 +35,7 @@ from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.processes import Work, share
-from effactor_interpreters.simulation.exploration.search import search
+from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials, contradiction, watch
 from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of, page_of
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -338,7 +338,7 @@ def explore(
             which proves the same if actors share no state. `"pct(2)"` and `"deviations(2)"` set the
             depth.
         faults: The faults to inject, such as `Faults(budget=1, crash=True)`.
-        order: The order of ready tasks. With `"any"`, any of them may go on next, as if each
+        order: The order of ready tasks. With `"any"`, any of them may resume next, as if each
             `await` could take a little longer. With `"asyncio"`, ready tasks, callbacks and due
             timers run in exactly asyncio's order; only sleeps, packets and actors' messages vary.
         max_delay: Sleeps of asyncio, packets, messages and replies may be late, by at most this

@@ -19,7 +19,12 @@ from threading import Thread
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.simulation.exploration.search import Counted, Found, counted_of, search
+from effactor_interpreters.simulation.exploration.search_loop import (
+    Counted,
+    SearchOutcome,
+    counted_of,
+    search,
+)
 from effactor_interpreters.simulation.scenario.arguments import scenario_name
 
 if TYPE_CHECKING:
@@ -71,7 +76,7 @@ class _Part:
     floors: dict[int, float] = field(default_factory=dict[int, float])
 
 
-def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) -> Found:
+def share(work: Work, jobs: int, progress: Callable[[int, int], object] | None) -> SearchOutcome:
     """Search with several processes.
 
     Args:
@@ -155,11 +160,11 @@ def _unsendable(work: Work, jobs: int, why: str) -> TypeError:
     )
 
 
-def _merged(parts: list[_Part]) -> Found:
+def _merged(parts: list[_Part]) -> SearchOutcome:
     failures = [part.failure for part in parts if part.failure is not None]
     first = min(failures, default=None, key=lambda failure: failure[0])
     by_number = {number: run for part in parts for number, run in part.runs.items()}
-    found = Found(failure=first, draw=0 if first is None else first[1])
+    found = SearchOutcome(failure=first, draw=0 if first is None else first[1])
     for number in sorted(by_number):
         if first is None or number <= first[0]:
             found.add(by_number[number])

@@ -32,7 +32,7 @@ from effactor_interpreters.simulation.choices.script import (
     unnumbered,
 )
 from effactor_interpreters.simulation.choices.token import Recording, decode
-from effactor_interpreters.simulation.events.events import Event, Firing
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
 from effactor_interpreters.simulation.exploration.trials import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -142,7 +142,7 @@ def _places(item: Item, moments: Sequence[Moment], earliest: int) -> list[tuple[
     if isinstance(item, RecordedFault) and item.place != "step":
         numbers = [item.at + shift for shift in _SHIFTS if item.at + shift > 0]
         return [(replace(item, at=number), earliest) for number in numbers]
-    search = _Search(moments, earliest)
+    search = _EventFinder(moments, earliest)
     if isinstance(item, Deviation):
         found = list(search.choices(item))
     else:
@@ -152,7 +152,7 @@ def _places(item: Item, moments: Sequence[Moment], earliest: int) -> list[tuple[
     return [(placed, step + after) for _, step, placed in found[:_PLACES]]
 
 
-class _Search:
+class _EventFinder:
     """Looks for events in a run, from some step on."""
 
     def __init__(self, moments: Sequence[Moment], earliest: int) -> None:
@@ -167,7 +167,7 @@ class _Search:
             for shift, mask in NAMES
         }
 
-    def _unlike(self, recorded: int, event: Event) -> Unlike | None:
+    def _unlike(self, recorded: int, event: SimulatedEvent) -> Unlike | None:
         """Tell how much an event differs from one in a token; None if it is another one."""
         here = self._identity(event)
         names = 0

@@ -23,10 +23,10 @@ from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
-from effactor_interpreters.simulation.choices.script import Following, Watching
+from effactor_interpreters.simulation.choices.script import FollowingChoices, Watching
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.exploration.search import search, without_gc
+from effactor_interpreters.simulation.exploration.search_loop import search, without_gc
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.sandbox.patches import latest_world
@@ -280,7 +280,7 @@ class Trials:
     def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:
         """Run the schedule that another process has run."""
         with guarded():
-            return self.once(Following(choices, strict=True), draw)
+            return self.once(FollowingChoices(choices, strict=True), draw)
 
     def audited(self, number: int, run: Run[Any], draw: int) -> NonDeterminism | None:
         """Run a schedule a second time, if it is one that is to be audited.
@@ -301,7 +301,7 @@ class Trials:
         Returns:
             What was different; None if nothing was.
         """
-        chooser = Following(run.recorded.tape_deviations, strict=True)
+        chooser = FollowingChoices(run.recorded.tape_deviations, strict=True)
         with guarded():
             return difference(run, lambda: self._as_it_was(run, draw, self.scenario, chooser))
 
@@ -345,7 +345,7 @@ class Trials:
                 needed = tuple(sorted({*needed, *went_wrong}))
 
             def neighbour(deviations: dict[int, int], script: Script) -> Run[Any]:
-                chooser = Following(deviations, strict=False)
+                chooser = FollowingChoices(deviations, strict=False)
                 return steer(chooser, script) if best.recorded.repeats else rerun(chooser)
 
             passing = contrast(best, neighbour, deadline=deadline)

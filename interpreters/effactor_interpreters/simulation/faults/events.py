@@ -20,7 +20,13 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind, Recorded
 from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.simulation.events.events import Delivery, Event, Key, Return, short
+from effactor_interpreters.simulation.events.events import (
+    Key,
+    MessageArrival,
+    Return,
+    SimulatedEvent,
+    short,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -100,10 +106,12 @@ class FaultState:
         self.paused: dict[str, None] = {}
         self.slow: dict[str, None] = {}
         self.cuts: dict[int, Cut] = {}
-        self.held: dict[Key, Event] = {}
+        self.held: dict[Key, SimulatedEvent] = {}
         self.clocks: dict[str, LocalClock] = {}
 
-    def sift(self, ready: list[Event]) -> tuple[list[Event], list[Event]]:
+    def sift(
+        self, ready: list[SimulatedEvent]
+    ) -> tuple[list[SimulatedEvent], list[SimulatedEvent]]:
         """Leave out what cannot happen now."""
         if self.paused or self.cuts or self.held:
             ready = [event for event in ready if not self.keeps_back(event)]
@@ -112,11 +120,11 @@ class FaultState:
         late = [event for event in ready if event.target in self.slow]
         return [event for event in ready if event.target not in self.slow], late
 
-    def keeps_back(self, event: Event) -> bool:
+    def keeps_back(self, event: SimulatedEvent) -> bool:
         """Tell whether something that is wrong keeps an event from happening."""
         if event.target in self.paused:
             return True
-        if not isinstance(event, Delivery | Return):
+        if not isinstance(event, MessageArrival | Return):
             return False
         if event.key in self.held:
             return True
@@ -170,7 +178,7 @@ def _drawn(ways: int, seed: str) -> list[int]:
 
 
 def splits(
-    actors: Sequence[str], messages: Sequence[Event], seed: str
+    actors: Sequence[str], messages: Sequence[SimulatedEvent], seed: str
 ) -> Iterator[tuple[str, tuple[Key, ...]]]:
     """List ways to part actors into two groups. Actors in neither group still reach all."""
     ways = 1 << max(0, len(actors) - 1)  # the last one's side needs no choice
@@ -193,7 +201,7 @@ OUTSIDE_CALLS: Final = {
 """What a fault does to a call of `free_call`, in words."""
 
 
-class FaultEvent(Event):
+class FaultEvent(SimulatedEvent):
     """A fault that may happen next.
 
     Attributes:
@@ -205,11 +213,11 @@ class FaultEvent(Event):
 
     is_fault = True
 
-    def __init__(self, fault: RecordedFault, about: Event | None = None) -> None:
+    def __init__(self, fault: RecordedFault, about: SimulatedEvent | None = None) -> None:
         key = ("fault", fault.kind, fault.target, fault.message, fault.place, fault.at)
         super().__init__((0, 0), (*key, fault.detail), fault.target, fault.target, fault)
         self.fault: RecordedFault = fault
-        self.about: Event | None = about
+        self.about: SimulatedEvent | None = about
 
     @property
     @override
@@ -221,8 +229,8 @@ class FaultEvent(Event):
         return f"fault: {in_words(self.fault, self.about)}"
 
 
-class Spared(Event):
-    """The option that no fault happens within a step, and the step goes on."""
+class Spared(SimulatedEvent):
+    """The option that no fault happens within a step, and the step continues."""
 
     __slots__ = ()
 
@@ -247,7 +255,7 @@ _WORDS: Final[dict[Recorded, str]] = {
 }
 
 
-def in_words(fault: RecordedFault, about: Event | None = None) -> str:
+def in_words(fault: RecordedFault, about: SimulatedEvent | None = None) -> str:
     """Say what went wrong; *about* is the message that it happened to."""
     who = short(fault.target)
     what = "a message" if about is None else _message(about)
@@ -308,7 +316,7 @@ class Swarm:
         self.sees_all: bool = getattr(chooser, "sees_all", False)
         self.footprints: Footprints | None = getattr(chooser, "footprints", None)
 
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take one: faults come last among the options."""
         regular = len(options)
         while regular and options[regular - 1].is_fault:

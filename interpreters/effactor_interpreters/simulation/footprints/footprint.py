@@ -1,4 +1,4 @@
-"""`Step` and `Footprint`: a step of a run, what it read and wrote, and when two steps conflict.
+"""`RunStep` and `Footprint`: a step of a run, what it read and wrote, and when two steps conflict.
 
 What actors share is tracked by each read and change: collections, and asyncio's locks.
 """
@@ -117,7 +117,7 @@ class Footprint:
 
 
 @dataclass(slots=True, eq=False)
-class Step:
+class RunStep:
     """One event that happened, or that never did although it could have.
 
     Attributes:
@@ -134,7 +134,7 @@ class Step:
             set because of the one before.
         segment: How often the scenario had waited for all to be quiet before.
         since: The same when it came about.
-        is_chosen: Whether it is an event; else it is what the scenario does when it goes on.
+        is_chosen: Whether it is an event; else it is what the scenario does when it continues.
     """
 
     key: Key
@@ -282,10 +282,10 @@ class TrackedDeadLetters(deque[Any]):
         self._footprints = footprints
 
     @override
-    def append(self, letter: Any, /) -> None:
+    def append(self, dead_letter: Any, /) -> None:
         """Add one."""
         self._footprints.changed(DEAD_LETTERS)
-        super().append(letter)
+        super().append(dead_letter)
 
     @override
     def copy(self) -> Any:

@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 from typing_extensions import override
 
 from effactor_interpreters.fibers.signals import is_users, line_of
-from effactor_interpreters.simulation.events.events import Delivery, Taking, short
-from effactor_interpreters.simulation.events.in_flight import InFlight
+from effactor_interpreters.simulation.events.events import MessageArrival, TakingFromInbox, short
+from effactor_interpreters.simulation.events.in_flight import EventsInFlight
 from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ _ASKING: Final[dict[type, str]] = {
 """Where a construct asks for the items of a container, or whether there are any."""
 
 
-class Place(NamedTuple):
+class MemoryPlace(NamedTuple):
     """A variable, a field of an object, an item of a container, or all of its items.
 
     Attributes:
@@ -126,7 +126,9 @@ def _tested(source: str) -> frozenset[int]:
     return frozenset(n for test in tests for n in range(test.lineno, (test.end_lineno or 0) + 1))
 
 
-def places(frame: FrameType, node: ast.expr, operation: str, scopes: Scopes) -> Iterator[Place]:
+def places(
+    frame: FrameType, node: ast.expr, operation: str, scopes: Scopes
+) -> Iterator[MemoryPlace]:
     """List the places that an instruction is about to use.
 
     Raises:
@@ -142,11 +144,11 @@ def places(frame: FrameType, node: ast.expr, operation: str, scopes: Scopes) -> 
         case ast.Subscript(value=base, slice=key):
             yield from _items(frame, base, [key], writes=writes)
         case ast.Attribute(value=base, attr=name):
-            yield Place(_value(frame, base), name, _text(frame, node), writes)
+            yield MemoryPlace(_value(frame, base), name, _text(frame, node), writes)
         case ast.Name(id=name) if "GLOBAL" in operation:
-            yield Place(frame.f_globals, name, name, writes)
+            yield MemoryPlace(frame.f_globals, name, name, writes)
         case ast.Name(id=name) if "DEREF" in operation:
-            yield Place(scopes[frame.f_code, name], name, name, writes)
+            yield MemoryPlace(scopes[frame.f_code, name], name, name, writes)
         case _:
             pass
     if hasattr(node, "asks_for_items") and isinstance(node, ast.Name | ast.Attribute):
@@ -155,18 +157,18 @@ def places(frame: FrameType, node: ast.expr, operation: str, scopes: Scopes) -> 
 
 def _items(
     frame: FrameType, base: ast.expr, keys: list[ast.expr], *, writes: bool
-) -> Iterator[Place]:
+) -> Iterator[MemoryPlace]:
     """Name an item of a container, or all: these change, too, when one is added."""
     held, text = _value(frame, base), _text(frame, base)
     if keys and type(held) in _KEYED:
         key = _value(frame, keys[0])
         if type(key) not in _KEYS:
             return  # to compare it might run code of the user's
-        yield Place(held, (key,), f"{text}[{key!r}]", writes)
+        yield MemoryPlace(held, (key,), f"{text}[{key!r}]", writes)
         if not writes or key in held:
             return
     if type(held) in _CONTAINERS:
-        yield Place(held, "all items", text, writes)
+        yield MemoryPlace(held, "all items", text, writes)
 
 
 def _value(frame: FrameType, node: ast.expr) -> Any:
@@ -208,11 +210,11 @@ def _text(frame: FrameType, node: ast.expr) -> str:
 _MOST: Final = 5000  # accesses: to trace them takes 0.1 s
 
 _SIMULATOR: Final = __file__.rpartition("reports")[0]  # the folder `simulation`
-_SENDS: Final = InFlight.send.__code__
-_ARRIVES: Final = (Delivery.happen.__code__, Taking.happen.__code__)
+_SENDS: Final = EventsInFlight.send.__code__
+_ARRIVES: Final = (MessageArrival.happen.__code__, TakingFromInbox.happen.__code__)
 
 
-class Call(NamedTuple):
+class TracedCall(NamedTuple):
     """A call of a function, as it was at some moment.
 
     Attributes:
@@ -243,9 +245,9 @@ class Access(NamedTuple):
         choices: How many choices the run had made.
     """
 
-    place: Place
+    place: MemoryPlace
     node: ast.expr
-    calls: tuple[Call, ...]
+    calls: tuple[TracedCall, ...]
     choices: int
 
 
@@ -261,7 +263,7 @@ class Accesses:
         self._found: list[Access] = []  # keeps the owners alive, so that each `id` is one's only
         self._calls: Counter[Any] = Counter()
         self._scopes: dict[tuple[CodeType, str], CodeType] = {}
-        self._asked: dict[Any, tuple[Call, ...]] = {}  # by message: who asked
+        self._asked: dict[Any, tuple[TracedCall, ...]] = {}  # by message: who asked
         self._arrival: tuple[int, Any] = (0, None)  # the latest step in which one came, and it
 
     def __enter__(self) -> Self:
@@ -273,7 +275,7 @@ class Accesses:
         return self
 
     def __exit__(self, *_error: object) -> None:
-        """Let the tracer from before go on."""
+        """Let the tracer from before resume."""
         sys.settrace(self._before)
 
     def by_place(self) -> list[list[Access]]:
@@ -292,7 +294,7 @@ class Accesses:
         choices = 0 if world is None else len(world.tape.choices)
         try:
             for place in places(frame, node, operation, self._scopes):
-                self._found.append(Access(place, node, _going_on(frame), choices))
+                self._found.append(Access(place, node, _active_calls(frame), choices))
         except (AttributeError, LookupError):
             return  # the place of the expression is unknown
         if len(self._found) > _MOST:
@@ -313,14 +315,14 @@ class Accesses:
         if not is_users(code.co_filename):
             return None
         if isinstance(getattr(frame.f_trace, "__self__", None), _Traced):
-            return frame.f_trace  # a coroutine goes on
+            return frame.f_trace  # a coroutine resumes
         self._calls[code] += 1
         self._scopes.update(((code, name), code) for name in code.co_cellvars)
         for inner in code.co_consts:
             for name in getattr(inner, "co_freevars", ()):
                 if (code, name) in self._scopes:
                     self._scopes[inner, name] = self._scopes[code, name]
-        outer, path = _going_on(frame.f_back), world.sender()
+        outer, path = _active_calls(frame.f_back), world.sender()
         call = _Traced(self, self._calls.total(), outer[0].who if outer else short(path))
         step, event = self._arrival
         if not outer and step == world.steps and event is not None and event.target == path:
@@ -331,13 +333,13 @@ class Accesses:
         frame.f_trace_opcodes = True
         return frame.f_trace
 
-    def _asking(self, frame: FrameType | None, who: str) -> tuple[Call, ...]:
+    def _asking(self, frame: FrameType | None, who: str) -> tuple[TracedCall, ...]:
         """List the calls that send a message."""
         while frame is not None and frame.f_code.co_filename.startswith(_SIMULATOR):
             frame = frame.f_back
         # A program that asks is not among the frames any more. Its latest access was just now.
         latest = self._found[-1].calls if self._found else ()
-        return _going_on(frame) or (latest if latest and latest[0].who == who else ())
+        return _active_calls(frame) or (latest if latest and latest[0].who == who else ())
 
 
 @dataclass(slots=True)
@@ -347,7 +349,7 @@ class _Traced:
     accesses: Accesses
     number: int
     who: str
-    asked: tuple[Call, ...] = ()
+    asked: tuple[TracedCall, ...] = ()
 
     def happened(self, frame: FrameType, event: str, _arg: object) -> Any:
         if event == "opcode":
@@ -363,15 +365,15 @@ def calls_in(error: BaseException) -> set[int]:
     return {call.number for call in calls if isinstance(call, _Traced)}
 
 
-def _going_on(frame: FrameType | None) -> tuple[Call, ...]:
+def _active_calls(frame: FrameType | None) -> tuple[TracedCall, ...]:
     """List the user's calls that a frame is in, up to what the simulator has called."""
-    found: list[Call] = []
-    asked: tuple[Call, ...] = ()
+    found: list[TracedCall] = []
+    asked: tuple[TracedCall, ...] = ()
     while frame is not None and not frame.f_code.co_filename.startswith(_SIMULATOR):
         traced = getattr(frame.f_trace, "__self__", None)
         if isinstance(traced, _Traced):
             tests = frame.f_lineno in tested_lines(frame.f_code.co_filename)
-            found.append(Call(traced.number, traced.who, line_of(frame), tests))
+            found.append(TracedCall(traced.number, traced.who, line_of(frame), tests))
             asked = traced.asked
         frame = frame.f_back
     return (*found, *asked)

@@ -2,9 +2,9 @@
 
 Such a conflict is a read and a write by one call, with another's write between them (Lu et al.,
 "AVIO: Detecting Atomicity Violations via Access Interleaving Invariants", 2006). It is the cause if
-it decides the failure: of runs that are like the failing one until the conflict begins, and go on
-at random, some pass; of those that are like it until the conflict is there, none does. Where the
-cause is not clear, nothing is said.
+it decides the failure: of runs that are like the failing one until the conflict begins, and
+continue at random, some pass; of those that are like it until the conflict is there, none does.
+Where the cause is not clear, nothing is said.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.errors import Violation
-from effactor_interpreters.simulation.choices.script import Chooser, Following, UniformRandom
-from effactor_interpreters.simulation.reports.accesses import Access, Accesses, Call, calls_in
+from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, UniformRandom
+from effactor_interpreters.simulation.reports.accesses import Access, Accesses, TracedCall, calls_in
 from effactor_interpreters.simulation.reports.explain import place
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def conflict_of(failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]) -> str:
     def decides(conflict: _Conflict) -> bool:
         return may_pass(conflict.begins) and not may_pass(conflict.is_there)
 
-    follow = Following(failing.recorded.tape_deviations, strict=False)
+    follow = FollowingChoices(failing.recorded.tape_deviations, strict=False)
     again, found = traced(follow)
     if again.digest != failing.digest:
         return ""
@@ -134,7 +134,7 @@ def _conflicts(used: Sequence[Access], used_by: str, raisers: set[int]) -> Itera
         yield _Conflict(text, raises, is_checked, is_tested, *choices, sentence)
 
 
-def _read_before(used: Sequence[Access], last: int) -> tuple[int, Call, Call] | None:
+def _read_before(used: Sequence[Access], last: int) -> tuple[int, TracedCall, TracedCall] | None:
     """Find where the call that makes an access has read the place, and not written it since."""
     now = {call.number: call for call in used[last].calls}
     for index in range(last - 1, -1, -1):

@@ -41,7 +41,7 @@ _MANY: Final = 60
 
 
 @dataclass(frozen=True, slots=True)
-class Again:
+class RepeatedRound:
     """How often a round came again.
 
     Attributes:
@@ -71,7 +71,7 @@ class Folded:
     """
 
     records: list[TraceRecord] = field(default_factory=list["TraceRecord"])
-    again: dict[int, Again] = field(default_factory=dict[int, Again])
+    again: dict[int, RepeatedRound] = field(default_factory=dict[int, RepeatedRound])
 
     def remarks(self) -> dict[int, str]:
         """Say what came again, by number of the record."""
@@ -114,7 +114,7 @@ def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: 
         folded.records.extend(records[at : at + length])
         end = at + length * rounds
         if rounds > 1:
-            again = Again(length, rounds - (1 if is_equal else 2), is_equal)
+            again = RepeatedRound(length, rounds - (1 if is_equal else 2), is_equal)
             folded.again[records[at + length - 1].step] = again
             if not is_equal:  # the latest values may be what the failure is about
                 folded.records.extend(records[end - length : end])
@@ -152,8 +152,8 @@ def with_untraced(failure: Failure, drawn: Iterable[TraceRecord]) -> tuple[Trace
         The records, with the added ones in their places: these have numbers below 0.
     """
     after: dict[int, list[TraceRecord]] = {}
-    for letter in failure.dead_letters:
-        after.setdefault(letter.step, []).append(letter)
+    for dead_letter in failure.dead_letters:
+        after.setdefault(dead_letter.step, []).append(dead_letter)
     beaten = {message.step: message for message in failure.late}
     found: list[TraceRecord] = []
     added = 0
@@ -166,13 +166,13 @@ def with_untraced(failure: Failure, drawn: Iterable[TraceRecord]) -> tuple[Trace
             message = beaten[record.step]
             words = _Words(f"late {brief(message.subject)}")
             found.append(replace(message, step=-added, subject=words, time=record.time))
-        for letter in after.get(record.step, ()):
-            words = _Words(f"{brief(letter.subject)} unhandled")
-            if record.kind in {"tell", "unstashed"} and record.subject is letter.subject:
+        for dead_letter in after.get(record.step, ()):
+            words = _Words(f"{brief(dead_letter.subject)} unhandled")
+            if record.kind in {"tell", "unstashed"} and record.subject is dead_letter.subject:
                 found[-1] = replace(record, subject=words)  # it arrived, but too late
             else:
                 added += 1
-                found.append(replace(letter, step=-added, subject=words))
+                found.append(replace(dead_letter, step=-added, subject=words))
     error = failure.error
     if isinstance(error, Deadlock) and error.cycle:
         # Before somebody receives this error, which ends the circle.

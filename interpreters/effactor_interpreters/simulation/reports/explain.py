@@ -20,7 +20,12 @@ from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.fibers.signals import is_machinery, is_users
 from effactor_interpreters.simulation.choices.conditions import USUAL, plural
-from effactor_interpreters.simulation.events.events import Arrival, Delivery, Event, short
+from effactor_interpreters.simulation.events.events import (
+    Arrival,
+    MessageArrival,
+    SimulatedEvent,
+    short,
+)
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.reports.diagram import (
     DRAWN,
@@ -32,7 +37,7 @@ from effactor_interpreters.simulation.reports.diagram import (
     with_clients,
     with_untraced,
 )
-from effactor_interpreters.simulation.reports.page import Seen, page
+from effactor_interpreters.simulation.reports.html_page import Seen, page
 from effactor_interpreters.simulation.sandbox.guard import in_traceback
 
 if TYPE_CHECKING:
@@ -47,7 +52,7 @@ SWEEP: Final = "crash_sweep"
 _LATE: Final = " s late"
 
 
-def in_words(event: Event, default: Event, late: float = 0.0) -> str:
+def in_words(event: SimulatedEvent, default: SimulatedEvent, late: float = 0.0) -> str:
     """Say how one choice differed from the default order, which was *late* seconds late for it.
 
     Returns:
@@ -61,7 +66,7 @@ def in_words(event: Event, default: Event, late: float = 0.0) -> str:
     if isinstance(event, Arrival) and event is not event.ways[0]:
         return event.describe()  # it says in what it differs
     same = event.target == default.target
-    if same and isinstance(event, Delivery) and isinstance(default, Delivery):
+    if same and isinstance(event, MessageArrival) and isinstance(default, MessageArrival):
         return f"{event.describe()} before {default.what} from {short(default.source)}"
     return f"{event.describe()} before {default.describe()}"
 

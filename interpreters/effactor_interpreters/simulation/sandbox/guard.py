@@ -44,7 +44,7 @@ from effactor_interpreters.fibers.signals import (
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox import virtual
+from effactor_interpreters.simulation.sandbox import time_and_random
 from effactor_interpreters.simulation.sandbox.patches import (
     Patches,
     StableSet,
@@ -166,7 +166,7 @@ class Inside:
         world = self._world
         self._around = None if latest_world() is None else random.getstate()
         self._owner = enter(world)
-        virtual.begin_run(world.seed)
+        time_and_random.begin_run(world.seed)
         # Another loop may run already: then a task of it simulates.
         self._outer = _switch(world.loop())
         self._hooks = sys.get_asyncgen_hooks()
@@ -177,7 +177,7 @@ class Inside:
         sys.set_asyncgen_hooks(*self._hooks)
         _switch(*self._outer)
         world = self._world
-        world.chance.drawn_from_module = virtual.module_was_drawn(world.seed)
+        world.chance.drawn_from_module = time_and_random.module_was_drawn(world.seed)
         if self._around is not None:
             random.setstate(self._around)
         leave(self._owner)
@@ -270,11 +270,11 @@ def guarded() -> Generator[None]:
 
 def _install(patches: Patches) -> None:
     from effactor_interpreters.simulation.sandbox import network, threads
-    from effactor_interpreters.simulation.sandbox.loop import lend_to_tests, stand_in
+    from effactor_interpreters.simulation.sandbox.loop import install_proxies, lend_to_tests
 
-    stand_in(patches)
+    install_proxies(patches)
     patches.put(Program, "__del__", _finalizer())
-    virtual.install(patches)
+    time_and_random.install(patches)
     patches.put(asyncio.Lock, "_locked", _Locked())
     bound = sys.modules["asyncio.mixins"]._LoopBoundMixin  # noqa: SLF001
     patches.put(bound, "_get_loop", _unbound(bound._get_loop))  # noqa: SLF001

@@ -43,7 +43,7 @@ added: Final[dict[int, int]] = {}
 _numbers: Final = count(1)
 
 
-class StandIn(type):
+class ProxyMeta(type):
     """Lets a class stand for its base class in every comparison but `is`."""
 
     @override
@@ -69,10 +69,10 @@ class StandIn(type):
 
 def _real(cls: type) -> Any:
     """Return the class that *cls* stands for; a user's subclass stands for itself."""
-    return cls if any(isinstance(base, StandIn) for base in cls.__bases__) else cls.__base__
+    return cls if any(isinstance(base, ProxyMeta) for base in cls.__bases__) else cls.__base__
 
 
-class StableSet(set[Any], metaclass=StandIn):
+class StableSet(set[Any], metaclass=ProxyMeta):
     """A set that yields objects in the order of `add`, and numbers and texts as any set does."""
 
     __class_getitem__: Any = set.__class_getitem__  # an annotation names the real class
@@ -135,7 +135,7 @@ def latest_world() -> SimulatedWorld | None:
 
 
 def is_suspended() -> bool:
-    """Tell whether the simulation goes on in no thread."""
+    """Tell whether the simulation runs in no thread."""
     return not _owner[0]
 
 
@@ -154,7 +154,7 @@ def leave(outer: int) -> None:
 
 @contextmanager
 def moved_to(thread: int | None) -> Generator[None]:
-    """Let the simulation go on in the thread of that identity; with None, in no thread."""
+    """Let the simulation run in the thread of that identity; with None, in no thread."""
     outer, _owner[0] = _owner[0], thread or 0
     try:
         yield

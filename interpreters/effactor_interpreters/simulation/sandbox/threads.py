@@ -60,7 +60,7 @@ if TYPE_CHECKING:
 _make_lock = threading.Lock
 _RealLock: Final = type(_make_lock())
 
-PATIENCE: Final = 5.0
+THREAD_TIMEOUT: Final = 5.0
 """Seconds of real time that a campaign waits at most for other threads, for each condition."""
 
 _MOMENT: Final = 1e-9
@@ -162,12 +162,12 @@ def _install_waits(patches: Patches) -> None:
             world.threads.check_wait("a wait for an Event, Queue, Future or the like")
         of = getattr(self, "effactor_world", None)
         if threading.active_count() > 1 and (of is None or of() is not world):
-            left = PATIENCE - waited.get(self, 0.0)
-            patience = left if timeout is None else max(0.0, min(timeout, left))
-            if real(self, patience):
+            left = THREAD_TIMEOUT - waited.get(self, 0.0)
+            seconds = left if timeout is None else max(0.0, min(timeout, left))
+            if real(self, seconds):
                 waited.pop(self, None)
                 return True
-            waited[self] = waited.get(self, 0.0) + patience
+            waited[self] = waited.get(self, 0.0) + seconds
         if timeout is None:
             advice = "use the same class of asyncio instead"
             raise _stuck(world, "another thread, but there is none", advice)
@@ -192,7 +192,7 @@ def _stuck(world: SimulatedWorld, awaited: str, advice: str) -> Deadlock:
 
 
 _DOUBTFUL: Final = 5
-"""So many sleeps may be polling that gave up: if the run fails, that may be the reason."""
+"""So many sleeps may be polling that timed out: if the run fails, that may be the reason."""
 
 _ENDLESS: Final = 1000
 """So many sleeps are polling for something that does not come."""
@@ -213,7 +213,7 @@ class Threads:
 
     Attributes:
         outbox: While a function runs, what it gives to the loop, with the time; else None.
-        calls: By pool, for each call that is not over, what lets it go on. The first are under way.
+        calls: By pool, for each call that is not over, what resumes it. The first are under way.
         doubt: What to raise in place of a failure of the run.
     """
 
@@ -282,19 +282,19 @@ class Threads:
         who, steps = world.sender(), self._steps(pool, job)
         owner = getattr(current_tasks.get(world.loop()), "effactor_owner", who)
 
-        def go_on() -> None:
+        def resume() -> None:
             step = next(steps, None)
             if isinstance(step, str):
                 words = f"the {what} of {short(who)} {step}"
-                world.expect(who, owner, {words: go_on}, prompt=False)
+                world.expect(who, owner, {words: resume}, prompt=False)
             elif step is not None:
-                world.call_later(step, go_on, f"sleep of {step:g} s")
+                world.call_later(step, resume, f"sleep of {step:g} s")
             elif calls.pop(steps, None) and len(calls) >= size:
                 list(calls.values())[size - 1]()
 
-        calls[steps] = go_on
+        calls[steps] = resume
         if len(calls) <= size:
-            go_on()
+            resume()
 
     def _steps(self, pool: Any, job: Callable[[], object]) -> Iterator[str | float]:
         """Run a job; yield before each event its words, or the seconds until it."""
@@ -324,13 +324,13 @@ class Threads:
         thread, jobs = self._workers[pool]
         with moved_to(thread.ident):
             jobs.put((job, done))
-            left = PATIENCE
+            left = THREAD_TIMEOUT
             while not done.wait(_LOOK):
                 left -= 0 if is_suspended() else _LOOK  # an import may take longer
                 frame = sys._current_frames()[thread.ident or 0]
                 if left < 0 or (frame.f_code, frame.f_lineno) in _blocked_at:
                     _blocked_at.add((frame.f_code, frame.f_lineno))
-                    call = f"a function that blocks its thread for {PATIENCE:g} s"
+                    call = f"a function that blocks its thread for {THREAD_TIMEOUT:g} s"
                     raise EscapedEffect(call, line_of(frame), guard.WAITS)
 
     def end(self) -> None:

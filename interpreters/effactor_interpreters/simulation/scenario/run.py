@@ -33,7 +33,7 @@ from effactor_interpreters.simulation.choices.script import (
     UniformRandom,
 )
 from effactor_interpreters.simulation.choices.token import Recording
-from effactor_interpreters.simulation.events.events import Delivery, Firing, Return
+from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.faults.injection import FaultInjector
@@ -143,7 +143,7 @@ class Run(Generic[A]):
             TraceRecord(step, late.kind, late.source, late.target, late.subject)
             for step, event, late, *_ in self._world.options.deviations
             if isinstance(event, Firing)
-            and isinstance(late, Delivery | Return)
+            and isinstance(late, MessageArrival | Return)
             and event.source in {late.source, late.target}
         )
 

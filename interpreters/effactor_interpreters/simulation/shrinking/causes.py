@@ -21,8 +21,13 @@ from effactor.errors import Deadlock, Livelock, Violation
 from effactor.programs._program import Program
 from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, brief
-from effactor_interpreters.simulation.choices.script import Chooser, Following, Script
-from effactor_interpreters.simulation.events.events import SCENARIO, Beginning, Event, short
+from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, Script
+from effactor_interpreters.simulation.events.events import (
+    SCENARIO,
+    Beginning,
+    SimulatedEvent,
+    short,
+)
 from effactor_interpreters.simulation.footprints.footprint import Object, process
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.reports.explain import first
@@ -37,7 +42,7 @@ if TYPE_CHECKING:
 _SHARED: Final = frozenset(("process", "coordination", "inbox"))
 
 
-class _Watching(Footprints):
+class _FootprintsWithRecords(Footprints):
     """Footprints that know which records belong to which step, and what was looked at.
 
     Attributes:
@@ -51,7 +56,7 @@ class _Watching(Footprints):
         self.looked_at: list[str] = []
 
     @override
-    def begin(self, event: Event, options: Sequence[Event]) -> None:
+    def begin(self, event: SimulatedEvent, options: Sequence[SimulatedEvent]) -> None:
         start = len(self.world.records)
         self.looked_at.clear()
         super().begin(event, options)
@@ -70,8 +75,8 @@ def relevant(
         Their numbers; those of all records if the failure does not come again, or has no
         end that could depend on anything.
     """
-    watching = _Watching()
-    chooser = Following(failing.recorded.tape_deviations, strict=False, footprints=watching)
+    watching = _FootprintsWithRecords()
+    chooser = FollowingChoices(failing.recorded.tape_deviations, strict=False, footprints=watching)
 
     def watched(sim: Any) -> Any:
         look = sim.actor
@@ -114,7 +119,7 @@ def relevant(
     return tuple(number for number in everything if number - 1 in kept)
 
 
-def _roots(failing: Run[Any], watching: _Watching) -> Iterable[int]:
+def _roots(failing: Run[Any], watching: _FootprintsWithRecords) -> Iterable[int]:
     """List the steps that the failure itself is about."""
     steps = watching.steps
     about: set[Object] = {process(path) for path in watching.looked_at}
@@ -134,7 +139,7 @@ def _roots(failing: Run[Any], watching: _Watching) -> Iterable[int]:
     return [*last, *(max((i for i, w in chosen if each in w), default=-1) for each in about)]
 
 
-def _before_fault(fault: TraceRecord, watching: _Watching) -> Iterable[int]:
+def _before_fault(fault: TraceRecord, watching: _FootprintsWithRecords) -> Iterable[int]:
     """List the latest steps, before a fault, of the actors that it hit."""
     steps = watching.steps
     at = _step_of(watching, fault.step - 1)
@@ -144,11 +149,11 @@ def _before_fault(fault: TraceRecord, watching: _Watching) -> Iterable[int]:
         yield next((i for i in earlier if i < at or steps[i].target == path), -1)
 
 
-def _step_of(watching: _Watching, record: int) -> int:
+def _step_of(watching: _FootprintsWithRecords, record: int) -> int:
     return max((i for i, start in watching.starts.items() if start <= record), default=-1)
 
 
-def _latest_before(watching: _Watching) -> list[list[int]]:
+def _latest_before(watching: _FootprintsWithRecords) -> list[list[int]]:
     """List for each step the latest earlier ones that changed what it touches."""
     last: dict[Object, int] = {}
     found: list[list[int]] = []

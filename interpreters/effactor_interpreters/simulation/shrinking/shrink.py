@@ -28,12 +28,12 @@ from effactor_interpreters.simulation.choices.script import (
     Script,
     Watching,
 )
-from effactor_interpreters.simulation.strategies.strategy import Deviations
+from effactor_interpreters.simulation.strategies.deviations import Deviations
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor_interpreters.simulation.events.events import Event, Key
+    from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
     from effactor_interpreters.simulation.scenario.run import Run
 
 
@@ -48,7 +48,7 @@ class Reordering:
 
     sees_all: bool = True
 
-    def __init__(self, events: Sequence[Event], *, removing: bool) -> None:
+    def __init__(self, events: Sequence[SimulatedEvent], *, removing: bool) -> None:
         self._events = events
         self._removing = removing
         self._numbers: dict[Key, int] = {event.key: n for n, event in enumerate(events)}
@@ -56,7 +56,7 @@ class Reordering:
         for number, event in enumerate(events):
             self._left.setdefault(event.target, deque()).append(number)
 
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take the default, if its receiver had nothing else first."""
         timely: dict[int, int] = {}  # index of the option, by the event's number
         for index, event in enumerate(options):
@@ -71,7 +71,7 @@ class Reordering:
         self._left[self._events[number].target].popleft()
         return timely[number]
 
-    def _in_the_way(self, default: Event, timely: dict[int, int], otherwise: int) -> int:
+    def _in_the_way(self, default: SimulatedEvent, timely: dict[int, int], otherwise: int) -> int:
         """Find the option that must happen first, so that the default comes in its order."""
         left = self._left.get(default.target)
         while left:

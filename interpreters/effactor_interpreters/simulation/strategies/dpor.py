@@ -33,10 +33,15 @@ from typing import TYPE_CHECKING, Final
 from typing_extensions import override
 
 from effactor.errors import NonDeterminism
-from effactor_interpreters.simulation.events.events import Event, Firing, Key
+from effactor_interpreters.simulation.events.events import Firing, Key, SimulatedEvent
 from effactor_interpreters.simulation.footprints.footprint import SHARED, Footprint, Object
 from effactor_interpreters.simulation.footprints.recorder import Footprints
-from effactor_interpreters.simulation.strategies.races import HappensBefore, Planned, Race, Wakeup
+from effactor_interpreters.simulation.strategies.races import (
+    HappensBefore,
+    Planned,
+    StepRace,
+    Wakeup,
+)
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
@@ -46,7 +51,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(slots=True, eq=False)
-class Node:
+class SearchNode:
     """A point of the search.
 
     Attributes:
@@ -156,7 +161,7 @@ FEW: Final = 8
 timers is left out: the next search shows the same."""
 
 WATCHED: Final = 10_000
-"""After how many steps a run goes on in the default order, without a search for races."""
+"""After how many steps a run continues in the default order, without a search for races."""
 
 
 class Redundant(BaseException):
@@ -174,7 +179,7 @@ class _Guided:
         is_redundant: Whether it ended because it could show nothing new.
     """
 
-    _nodes: list[Node]
+    _nodes: list[SearchNode]
     _order: HappensBefore
     _ahead: int
     footprints: Footprints
@@ -182,7 +187,7 @@ class _Guided:
     is_redundant: bool = False
     sees_all = True
 
-    def __call__(self, _position: int, options: Sequence[Event]) -> int:
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Follow the nodes that there are, and add one where they end."""
         nodes, footprints = self._nodes, self.footprints
         depth = len(footprints.steps)
@@ -212,7 +217,7 @@ class _Guided:
             raise NonDeterminism(f"{chosen} among the possible events", f"{keys}")
         return keys.index(chosen)
 
-    def _beyond(self, options: Sequence[Event]) -> frozenset[Key]:
+    def _beyond(self, options: Sequence[SimulatedEvent]) -> frozenset[Key]:
         """Find the timers that must not fire now: the bound is reached, and other events wait."""
         ahead = self.footprints.ahead
         return frozenset(
@@ -221,11 +226,13 @@ class _Guided:
             if type(option) is Firing and option.is_early and ahead(option.key) >= self._ahead
         )
 
-    def _node(self, enabled: Sequence[Key] = (), beyond: frozenset[Key] = frozenset()) -> Node:
+    def _node(
+        self, enabled: Sequence[Key] = (), beyond: frozenset[Key] = frozenset()
+    ) -> SearchNode:
         """Make the point after the step that came last."""
         order, ended = self._order, self.footprints.ended
         if not self._nodes:
-            return Node(order, frozenset(ended), {}, {}, enabled, beyond)
+            return SearchNode(order, frozenset(ended), {}, {}, enabled, beyond)
         before = self._nodes[-1]
         last = self.footprints.steps[len(self._nodes) - 1].footprint
         asleep = {
@@ -234,7 +241,7 @@ class _Guided:
             if order.leaves_asleep(last, ended, each)
         }
         waiting = {_names(each): each for each in before.ahead}
-        return Node(order, frozenset(ended), asleep, waiting, enabled, beyond)
+        return SearchNode(order, frozenset(ended), asleep, waiting, enabled, beyond)
 
 
 class PartialOrderReduction(Strategy):
@@ -244,7 +251,9 @@ class PartialOrderReduction(Strategy):
         super().__init__(seed)
         self._is_over = False
         self._is_partial = False
-        self._is_patient = False  # whether it tries first what happens without early timers
+        self._defers_early_timers = (
+            False  # whether it tries first what happens without early timers
+        )
         self._bounds: list[int] = list(AHEAD[:0:-1])
         self._surveyed: frozenset[Object] = frozenset()
         self._begin()
@@ -254,7 +263,7 @@ class PartialOrderReduction(Strategy):
         self._ahead = self._bounds.pop()
         self._is_cut = False
         self._fruitless = 0
-        self._nodes: list[Node] = []
+        self._nodes: list[SearchNode] = []
         self._order = HappensBefore()
 
     @property
@@ -282,8 +291,8 @@ class PartialOrderReduction(Strategy):
             self._bounds.append(self._ahead)
             self._begin()
             return
-        if not self._is_patient and (footprints.beats or footprints.timers > FEW):
-            self._is_patient = True
+        if not self._defers_early_timers and (footprints.beats or footprints.timers > FEW):
+            self._defers_early_timers = True
             self._bounds = list(AHEAD[::-1])
             self._begin()
             return
@@ -302,11 +311,11 @@ class PartialOrderReduction(Strategy):
             if step.cause < before - 1:
                 self._want(order.races_with(step, before - 1, len(order)))
         if self._is_cut and self._fruitless >= FRUITLESS:
-            self._go_on()
+            self._next_search()
         else:
             self._back()
 
-    def _want(self, races: Iterable[Race]) -> None:
+    def _want(self, races: Iterable[StepRace]) -> None:
         for at, wakeup in races:
             self._nodes[at].want(wakeup)
 
@@ -323,9 +332,9 @@ class PartialOrderReduction(Strategy):
                 return
             self._is_cut = self._is_cut or node.is_cut
             nodes.pop()
-        self._go_on()
+        self._next_search()
 
-    def _go_on(self) -> None:
+    def _next_search(self) -> None:
         """Begin a search with the next bound, if this one has cut something off and one is left."""
         if not self._is_cut:
             self.shared: tuple[str, ...] = tuple(

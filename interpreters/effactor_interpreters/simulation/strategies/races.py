@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
-from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint, Object, Step
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, Footprint, Object, RunStep
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,7 +18,7 @@ Wakeup: TypeAlias = tuple[Planned, ...]
 """What has to happen from some point on so that a race comes out the other way."""
 
 
-class Race(NamedTuple):
+class StepRace(NamedTuple):
     """A step that something later could have come before.
 
     Attributes:
@@ -37,12 +37,12 @@ class HappensBefore:
     """
 
     def __init__(self) -> None:
-        self._steps: list[Step] = []
+        self._steps: list[RunStep] = []
         self._before: list[int] = []  # by step: all that must come before it
         self._writers: dict[Object, int] = {}  # by object: all that wrote it
         self._readers: dict[Object, int] = {}
         self._settings = 0  # all that set the clock
-        self._following: dict[int, Step] = {}  # by step: of the scenario that goes on at once
+        self._following: dict[int, RunStep] = {}  # by step: of the scenario that continues at once
         self._afterwards: dict[frozenset[Object], Footprint] = {}  # by whom the scenario waits for
 
     def keep(self, length: int) -> None:
@@ -65,7 +65,7 @@ class HappensBefore:
             return False
         if not asleep.ends:
             return True
-        # The scenario may go on after this one now. Before, it would have done so after another
+        # The scenario may continue after this one now. Before, it would have done so after another
         # end, and what that one led to has come after it in all runs so far.
         others = ended - last.ends
         return not any(
@@ -88,7 +88,7 @@ class HappensBefore:
             found |= self._settings
         return found
 
-    def append(self, step: Step) -> None:
+    def append(self, step: RunStep) -> None:
         """Add the next step."""
         bit = 1 << len(self._steps)
         self._before.append(self._closed(self.conflicting(step.footprint)) | self._cause(step))
@@ -104,15 +104,15 @@ class HappensBefore:
             known = self._afterwards.get(waited_for, Footprint())
             self._afterwards[waited_for] = known.joined(step.footprint)
 
-    def expect(self, step: Step) -> None:
-        """Learn that the scenario goes on at once after the step that is next.
+    def expect(self, step: RunStep) -> None:
+        """Learn that the scenario continues at once after the step that is next.
 
         An end after which it does so cannot come before what the scenario looks at then: another
-        end would be the last, and the scenario would go on after that one.
+        end would be the last, and the scenario would continue after that one.
         """
         self._following[len(self._steps)] = step
 
-    def _cause(self, step: Step) -> int:
+    def _cause(self, step: RunStep) -> int:
         """Find the steps that must come before a step in every order: its causes."""
         causes = 0 if step.cause < 0 else 1 << step.cause
         if not step.is_chosen:
@@ -131,7 +131,7 @@ class HappensBefore:
 
     # ------------------------------------------------------------ races
 
-    def races(self, later: Step, length: int) -> Iterator[Race]:
+    def races(self, later: RunStep, length: int) -> Iterator[StepRace]:
         """Find the steps that raced with a later one.
 
         Args:
@@ -147,11 +147,11 @@ class HappensBefore:
             races = self.races_with(later, index, length)
             if races and self._steps[index].is_chosen:
                 # What comes before that one races with *later* in the run that reverses these. Not
-                # so where the scenario goes on: there it is the end of a program that is reversed.
+                # so where the scenario continues: there the end of a program is reversed.
                 candidates &= ~self._before[index]
             yield from races
 
-    def races_with(self, later: Step, index: int, length: int) -> list[Race]:
+    def races_with(self, later: RunStep, index: int, length: int) -> list[StepRace]:
         """Find out whether one step raced with a later one.
 
         Args:
@@ -167,19 +167,19 @@ class HappensBefore:
         if step.is_chosen:
             if not self._could_come_first(later, index, length):
                 return []
-            return [Race(index, self._wakeup(later, 1 << index, length))]
-        # The scenario goes on as soon as the last of some programs has ended. It comes after
+            return [StepRace(index, self._wakeup(later, 1 << index, length))]
+        # The scenario continues as soon as the last of some programs has ended. It comes after
         # *later* if the end of one of them does, which may be another one than here.
-        found: list[Race] = []
+        found: list[StepRace] = []
         cause = self._cause(later)
         for program in step.obstacles:
             end = (self._writers.get(program, 0) & _up_to(index)).bit_length() - 1
             if end < 0 or cause >> end & 1 or not self._could_come_first(later, end, length):
                 continue
-            found.append(Race(end, self._wakeup(later, 1 << end | 1 << index, length)))
+            found.append(StepRace(end, self._wakeup(later, 1 << end | 1 << index, length)))
         return found
 
-    def _could_come_first(self, later: Step, index: int, length: int) -> bool:
+    def _could_come_first(self, later: RunStep, index: int, length: int) -> bool:
         """Tell whether *later* could have happened in place of the step at *index*."""
         earlier = self._steps[index]
         if later.key in earlier.enabled:
@@ -203,7 +203,7 @@ class HappensBefore:
             removers >> n & 1 and not self._before[n] >> index & 1 for n in range(index + 1, length)
         )
 
-    def _wakeup(self, later: Step, without: int, length: int) -> Wakeup:
+    def _wakeup(self, later: RunStep, without: int, length: int) -> Wakeup:
         """List all that can come before *later* without some steps, and that one."""
         steps, before = self._steps, self._before
         first = (without & -without).bit_length()  # after the earliest of those
@@ -219,7 +219,7 @@ class HappensBefore:
         return tuple(wakeup)
 
     def footprint(self, index: int, without: int = 0) -> Footprint:
-        """Return what a step touched, and the scenario if it goes on then without some steps."""
+        """Return what a step touched, and the scenario if it continues then without some steps."""
         footprint, following = self._steps[index].footprint, self._following.get(index)
         if following is None:
             return footprint

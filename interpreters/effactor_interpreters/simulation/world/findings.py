@@ -31,7 +31,7 @@ from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.simulation.events.events import Delivery, Event, Key
+    from effactor_interpreters.simulation.events.events import Key, MessageArrival, SimulatedEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
@@ -61,7 +61,7 @@ class MutableMessages:
         if _can_change(message):
             self._sent[key] = _contents(message)
 
-    def has_changed(self, event: Event) -> bool:
+    def has_changed(self, event: SimulatedEvent) -> bool:
         """Tell whether the message that arrives now is not as it was sent."""
         if not self._sent:
             return False
@@ -162,7 +162,7 @@ class Unheard:
         )
         self._found.append((error, story, self._after_fault))
 
-    def changed(self, event: Delivery) -> None:
+    def changed(self, event: MessageArrival) -> None:
         """Learn of a message that is not as it was sent."""
         error = MessageChanged(event.target, event.subject, event.source)
         self._found.append((error, "send a copy, or a frozen message", ""))

@@ -122,13 +122,13 @@ class OutsideCoroutine(Generator[Any, Any, Any], Coroutine[Any, Any, Any]):
 
     @override
     def send(self, value: Any, /) -> Any:
-        """Go on."""
+        """Resume."""
         self._footprints.write(OUTSIDE)
         return self._coroutine.send(value)
 
     @override
     def throw(self, *error: Any) -> Any:
-        """Go on with an exception."""
+        """Resume with an exception."""
         self._footprints.write(OUTSIDE)
         return self._coroutine.throw(*error)
 

@@ -30,8 +30,8 @@ from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.signals import is_users, line_of
 from effactor_interpreters.simulation import sandbox
 from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
-from effactor_interpreters.testing.crash_sweep.reach import Reach
 from effactor_interpreters.testing.crash_sweep.set_order import has_fixed_hash, sets_in_order
 from effactor_interpreters.testing.crash_sweep.subject import RUN
 
@@ -81,7 +81,7 @@ class Audit:
     """
 
     def __init__(self) -> None:
-        self.reach: Final = Reach()
+        self.reach: Final = ProgramCoverage()
         self._seen: set[int] = set()
         self._forbidden_call = ""
         self._set_sites: dict[str, None] = {}

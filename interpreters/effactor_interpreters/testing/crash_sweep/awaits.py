@@ -12,7 +12,7 @@ from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users, line_of
-from effactor_interpreters.simulation.sandbox.loop import Callback
+from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -65,7 +65,7 @@ class AwaitWatcher:
     def _returned(self, frame: FrameType) -> None:
         caller = frame.f_back
         callee = frame.f_code.co_name
-        if caller is None or caller.f_code is Callback.run.__code__:
+        if caller is None or caller.f_code is SimulatedHandle.run.__code__:
             self._passes(f"when the task {callee} had ended")
         # If effactor is the caller, the next thing that happens is a transaction.
         elif not caller.f_code.co_filename.startswith(OWN_FOLDERS):

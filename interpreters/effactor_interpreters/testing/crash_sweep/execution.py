@@ -25,7 +25,7 @@ from effactor_interpreters.testing.crash_sweep.hooks import profiled
 from effactor_interpreters.testing.crash_sweep.processes import Process, ProcessDied
 from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import RUN
-from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, Moment, Point
+from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, Point, RunMoment
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.testing.crash_sweep.processes import Change, Transaction
+    from effactor_interpreters.testing.crash_sweep.processes import Change, PendingTransaction
     from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Release, Subject
     from effactor_interpreters.testing.crash_sweep.trials import Trial
 
@@ -58,7 +58,7 @@ class Resumption(NamedTuple):
     lacks_signal: bool
 
 
-class _Running(NamedTuple):
+class _RunningProcess(NamedTuple):
     """A process whose `Durable` has accepted the arguments."""
 
     process: Process
@@ -104,14 +104,14 @@ class Execution:
         self._subject = subject
         self._dead = dead
         self._context = copy_context()
-        self._running: _Running | None = None
+        self._running: _RunningProcess | None = None
         self._is_stored = False  # whether the run exists
 
-        self._moment = Moment(0, AFTER)
+        self._moment = RunMoment(0, AFTER)
         self._place = ""  # of the last transaction
         self._arrival = None if trial.late is None else trial.late.arrival
         moments = [trial.crash, trial.cancel, self._arrival]
-        self._planned = [each for each in moments if isinstance(each, Moment)]
+        self._planned = [each for each in moments if isinstance(each, RunMoment)]
         self._watcher = AwaitWatcher(partial(self._pass_await, is_suspended=False))
         self._watching = ExitStack()
         self._is_watching = False
@@ -123,7 +123,7 @@ class Execution:
         return self._running is not None
 
     @property
-    def _latest(self) -> _Running:
+    def _latest(self) -> _RunningProcess:
         assert self._running is not None
         return self._running
 
@@ -148,7 +148,7 @@ class Execution:
         durable = subject.durable(system, release)
         engine, environment = observe(durable, self.history)
         environment.programs.call_of(SWEEP, release.program, "")
-        self._running = _Running(process, durable, engine)
+        self._running = _RunningProcess(process, durable, engine)
         self.history.begin_process(process, environment, process.disk.changes())
         if self.crashed_at:
             self._pass_downtime(process)
@@ -203,7 +203,7 @@ class Execution:
 
     # ------------------------------------------------------------ what the processes report
 
-    def transact(self, transaction: Transaction[A]) -> A:
+    def transact(self, transaction: PendingTransaction[A]) -> A:
         """Pass the points before and after a transaction, and commit it in between."""
         if self._is_stored:
             self.sender.send_early()
@@ -215,21 +215,21 @@ class Execution:
                 self.resumption = self._resumption_of(machine)
             return self._commit(transaction)
         number = self._moment.transaction + 1
-        self._moment = Moment(number, BEFORE)
+        self._moment = RunMoment(number, BEFORE)
         self._rounds.clear()
         self._watch_awaits_if_needed()
         if not self._is_listing and all(each.transaction != number for each in self._planned):
-            self._moment = Moment(number, AFTER)
+            self._moment = RunMoment(number, AFTER)
             return self._commit(transaction)
         changes = transaction.changes()
         self._place = repr(changes)
         self._pass_transaction("before", changes, can_cancel=self._is_stored)
         result = self._commit(transaction)
-        self._moment = Moment(number, AFTER)
+        self._moment = RunMoment(number, AFTER)
         self._pass_transaction("after", changes, can_cancel=False)
         return result
 
-    def _commit(self, transaction: Transaction[A]) -> A:
+    def _commit(self, transaction: PendingTransaction[A]) -> A:
         result = transaction.commit()
         self._is_stored = self._is_stored or bool(self._latest.process.disk.changes())
         return result

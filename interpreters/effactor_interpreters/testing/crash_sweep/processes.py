@@ -82,7 +82,7 @@ _END: Final = Change("end of the run")
 class ProcessObserver(Protocol):
     """Decides what happens to a process."""
 
-    def transact(self, transaction: Transaction[A]) -> A:
+    def transact(self, transaction: PendingTransaction[A]) -> A:
         """Commit a transaction that writes, unless the process dies."""
         ...
 
@@ -169,7 +169,7 @@ class _JournalEnd(NamedTuple):
 
 
 @final
-class Transaction(Generic[A]):
+class PendingTransaction(Generic[A]):
     """A transaction that a process is about to make."""
 
     def __init__(
@@ -257,7 +257,7 @@ class SweptDatabase(SimulatedDatabase):
 
     @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
-        transaction = Transaction(self, function, self._saved_actor)
+        transaction = PendingTransaction(self, function, self._saved_actor)
         self._saved_actor = None
         process = current_world()
         if self._is_outsider or not isinstance(process, Process):

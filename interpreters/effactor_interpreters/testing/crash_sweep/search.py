@@ -1,4 +1,4 @@
-"""`Search`: chooses the trials of a sweep. Each trial that has run suggests further ones.
+"""`TrialSearch`: chooses the trials of a sweep. Each trial that has run suggests further ones.
 
 A trial without a crash lists the points that it passes. From them follow:
 
@@ -34,7 +34,7 @@ _MAX_TIMERS: Final = 3  # that get a downtime of their own, besides the last one
 
 
 @final
-class Search:
+class TrialSearch:
     """The trials that are still to run."""
 
     def __init__(self, seed: int, late_signals: int, max_downtime: float) -> None:

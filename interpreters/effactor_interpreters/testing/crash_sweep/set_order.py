@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from uuid import UUID
 
 from effactor._quoting import class_of
-from effactor_interpreters.simulation.sandbox.patches import StandIn
+from effactor_interpreters.simulation.sandbox.patches import ProxyMeta
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator
@@ -99,7 +99,7 @@ def sets_in_order(
         yield
 
 
-class _IteratingList(list[Any], metaclass=StandIn):
+class _IteratingList(list[Any], metaclass=ProxyMeta):
     """It makes real lists, but asks its argument for an iterator."""
 
     def __new__(cls, items: Iterable[Any] = (), /) -> Any:

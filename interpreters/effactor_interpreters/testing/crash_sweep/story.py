@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from effactor._quoting import quoted
 from effactor.errors import RunStuck
-from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Moment
+from effactor_interpreters.testing.crash_sweep.trials import BEFORE, RunMoment
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,5 +50,5 @@ def _crash(execution: Execution, subject: Subject) -> Iterator[str]:
         yield "the next process had the code of upgrade="
         if isinstance(execution.error, RunStuck):
             yield "a run that has come this far at the deployment would be stuck"
-    elif trial.crash == Moment(1, BEFORE):  # nothing had happened, so it is like the first run
+    elif trial.crash == RunMoment(1, BEFORE):  # nothing had happened, so it is like the first run
         yield "if the check sees the effects of an earlier run, reset them with setup="

@@ -38,7 +38,7 @@ from effactor_interpreters.simulation.world.world import SimulatedWorld
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.execution import MAX_ROUNDS, Execution
 from effactor_interpreters.testing.crash_sweep.processes import Process
-from effactor_interpreters.testing.crash_sweep.search import Search
+from effactor_interpreters.testing.crash_sweep.search import TrialSearch
 from effactor_interpreters.testing.crash_sweep.set_order import (
     LISTS_READ_SETS_DIRECTLY,
     can_order_sets,
@@ -249,7 +249,7 @@ class _Sweep:
         if late_signals and not may_delay:
             late_signals = 0
             self._not_covered["late signals, because of late_signals=False"] = None
-        search = Search(seed, late_signals, max_downtime)
+        search = TrialSearch(seed, late_signals, max_downtime)
         self._run_all(search, search.without_cancellation())
         if self._failure is not None or self._impure is not None:
             return self._verdict(seed)
@@ -262,7 +262,7 @@ class _Sweep:
             self._not_covered[f"cancellation, because {reason}"] = None
         return self._verdict(seed)
 
-    def _run_all(self, search: Search, trials: Iterable[Trial]) -> None:
+    def _run_all(self, search: TrialSearch, trials: Iterable[Trial]) -> None:
         for trial in trials:
             execution = self._run(trial)
             if self._failure is not None:

@@ -18,7 +18,7 @@ _TOKEN: Final = re.compile(
 )
 
 
-class Moment(NamedTuple):
+class RunMoment(NamedTuple):
     """A moment in the first process of a run. Trials agree on it as long as they do the same.
 
     Attributes:
@@ -56,14 +56,14 @@ class Point(NamedTuple):
         is_withholding: Whether a late signal has not been sent yet.
     """
 
-    moment: Moment
+    moment: RunMoment
     kind: str
     place: str
     can_cancel: bool
     is_withholding: bool
 
 
-Arrival = Moment | Literal["last", "down", "restart"]
+Arrival = RunMoment | Literal["last", "down", "restart"]
 """When a late signal comes.
 
 "last" means only when the run can do nothing else, so never if it ends without the signal. "down"
@@ -95,9 +95,9 @@ class Trial(NamedTuple):
     """
 
     seed: int
-    crash: Moment | None = None
+    crash: RunMoment | None = None
     downtime: int = 0
-    cancel: Moment | None = None
+    cancel: RunMoment | None = None
     late: LateSignal | None = None
 
     def token(self) -> str:
@@ -108,7 +108,7 @@ class Trial(NamedTuple):
             token += f"-cancel-{self.cancel.dumps()}"
         if self.late is not None:
             arrival = self.late.arrival
-            when = arrival.dumps() if isinstance(arrival, Moment) else arrival
+            when = arrival.dumps() if isinstance(arrival, RunMoment) else arrival
             token += f"-signal-{self.late.number}-{when}"
         return f"{token}-seed-{self.seed}"
 
@@ -120,9 +120,9 @@ class Trial(NamedTuple):
             raise BadToken(token, "it is not the token of a crash sweep")
         trial = cls(int(found["seed"]), downtime=int(found["downtime"]))
         if found["crash"] != "0":
-            trial = trial._replace(crash=Moment.loads(found["crash"]))
+            trial = trial._replace(crash=RunMoment.loads(found["crash"]))
         if found["cancel"]:
-            trial = trial._replace(cancel=Moment.loads(found["cancel"]))
+            trial = trial._replace(cancel=RunMoment.loads(found["cancel"]))
         if found["signal"]:
             late = LateSignal(int(found["signal"]), _arrival_of(found["arrival"]))
             trial = trial._replace(late=late)
@@ -134,4 +134,4 @@ def _arrival_of(text: str) -> Arrival:
         case "last" | "down" | "restart":
             return text
         case _:
-            return Moment.loads(text)
+            return RunMoment.loads(text)

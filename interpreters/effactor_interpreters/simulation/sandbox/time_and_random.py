@@ -23,7 +23,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.sandbox.patches import Patches, StandIn, added, current_world
+from effactor_interpreters.simulation.sandbox.patches import (
+    Patches,
+    ProxyMeta,
+    added,
+    current_world,
+)
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.world import SimulatedWorld
@@ -55,8 +60,8 @@ def install(patches: Patches) -> None:
     patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
     patches.put_inside(time, "sleep", _sleep)
-    for real, stand_in in _STAND_INS.items():
-        patches.put_for_users(real, stand_in)
+    for real, proxy in _PROXIES.items():
+        patches.put_for_users(real, proxy)
     patches.put_for_users(dt, _module)
     _install_entropy(patches)
 
@@ -85,7 +90,7 @@ def _broken_down(real: Any, world: SimulatedWorld, seconds: float | None = None)
     return real(world.clocks.wall_seconds() if seconds is None else seconds)
 
 
-class VirtualDate(_REAL_DATE, metaclass=StandIn):
+class VirtualDate(_REAL_DATE, metaclass=ProxyMeta):
     """What the name `date` stands for in the user's modules, during a campaign."""
 
     @override
@@ -94,7 +99,7 @@ class VirtualDate(_REAL_DATE, metaclass=StandIn):
         return _REAL_DATE.__new__(_REAL_DATE if cls is VirtualDate else cls, *args, **kwargs)
 
 
-class VirtualDatetime(_REAL, metaclass=StandIn):
+class VirtualDatetime(_REAL, metaclass=ProxyMeta):
     """What the name `datetime` stands for in the user's modules, during a campaign."""
 
     @override
@@ -137,12 +142,12 @@ VirtualDatetime.__module__ = VirtualDate.__module__ = _REAL.__module__
 VirtualDatetime.__name__ = VirtualDatetime.__qualname__ = _REAL.__qualname__
 VirtualDate.__name__ = VirtualDate.__qualname__ = _REAL_DATE.__qualname__
 
-_STAND_INS: Final[dict[type, type]] = {_REAL: VirtualDatetime}
+_PROXIES: Final[dict[type, type]] = {_REAL: VirtualDatetime}
 if sys.version_info >= (3, 15):
-    _STAND_INS[_REAL_DATE] = VirtualDate
+    _PROXIES[_REAL_DATE] = VirtualDate
 
 _module: Final = ModuleType("datetime", dt.__doc__)
-vars(_module).update(vars(dt) | {real.__name__: each for real, each in _STAND_INS.items()})
+vars(_module).update(vars(dt) | {real.__name__: each for real, each in _PROXIES.items()})
 
 
 _GREGORIAN: Final = 0x01B21DD213814000
@@ -157,7 +162,7 @@ _generator: Any = random._inst  # noqa: SLF001  # pyright: ignore[reportPrivateU
 _seed_generator: Any = Generator.seed
 
 
-# Versions 6 and 7 (Python 3.14) go on where the latest one ended, also in the next run.
+# Versions 6 and 7 (Python 3.14) continue where the latest one ended, also in the next run.
 _LATEST: Final = vars(uuid).keys() & {"_last_timestamp", "_last_timestamp_v6", "_last_timestamp_v7"}
 
 

@@ -30,11 +30,10 @@ from effactor_interpreters.simulation.choices.conditions import (
     TaskOrder,
 )
 from effactor_interpreters.simulation.choices.script import Chooser
-from effactor_interpreters.simulation.events.events import Event
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.exploration.search import search
+from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -44,11 +43,11 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.scenario.simulation import Simulation
-from effactor_interpreters.simulation.strategies.strategy import Priorities
+from effactor_interpreters.simulation.strategies.pos import Priorities
 from effactor_interpreters.testing.session_summary import note as note_hits
 
 MOST: Final = 2000
-"""Numbers that a run draws; then it goes on in the default order. Hypothesis has no room for
+"""Numbers that a run draws; then it continues in the default order. Hypothesis has no room for
 many more in one example."""
 
 _RARE: Final = 8
@@ -86,14 +85,14 @@ def chooser_of(strategy: str, numbers: Numbers) -> Chooser:
     priorities = Priorities("")
     priorities.uniform = lambda: numbers.below(_PRIORITIES) / _PRIORITIES
 
-    def inner(position: int, options: Sequence[Event]) -> int:
+    def inner(position: int, options: Sequence[SimulatedEvent]) -> int:
         if strategy == "pos":
             return priorities(position, options)
         # With `deviations`, seven choices of eight are the default.
         width, odds = len(options), _RARE if strategy == "deviations" else 1
         return max(0, numbers.below(odds * width) - (odds - 1) * width)
 
-    def choose(position: int, options: Sequence[Event]) -> int:
+    def choose(position: int, options: Sequence[SimulatedEvent]) -> int:
         """Seldom draw a fault, where one is offered, and else leave the choice to the strategy."""
         regular = sum(not event.is_fault for event in options)  # the faults come last
         if regular < len(options) and numbers.below(_SELDOM) == _SELDOM - 1:
@@ -110,7 +109,7 @@ _SEEDS: Final = 1 << 16
 _RUNS: Final = "effactor:runs"
 
 
-class _Settings(NamedTuple):
+class _WorldSettings(NamedTuple):
     """How the schedules of a world are chosen: from *source*, or without one by its tokens."""
 
     source: Random | None = None
@@ -132,7 +131,7 @@ class World:
 
     def __init__(self, *tokens: str) -> None:
         self._given = tokens
-        self._settings = _Settings()
+        self._settings = _WorldSettings()
         self._ran: list[str] = []
         self._context: object = None
 
@@ -321,7 +320,7 @@ def worlds(
             # deadline for the test, in which the first example must not be slower than the others.
             source = draw(st.randoms(use_true_random=False))
         world = World()
-        world._settings = _Settings(source, strategy, schedules, max_steps, conditions)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        world._settings = _WorldSettings(source, strategy, schedules, max_steps, conditions)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         return world
 
     return drawn()

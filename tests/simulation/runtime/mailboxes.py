@@ -67,7 +67,7 @@ def _some_mailbox(play: Play, overflow: Any) -> MemoryMailbox:
 
 
 async def mailbox_that_blocks(play: Play) -> None:
-    """Senders wait for room; some give up, some are told that the actor has stopped."""
+    """Senders wait for room; some time out, some are told that the actor has stopped."""
     await _bounded(play, _some_mailbox(play, "block"))
 
 
@@ -216,7 +216,7 @@ async def deadlines_through_chains(play: Play) -> None:
     for name in names:
         await play.spawn(name)
     for number in range(3):
-        steps = play.some_steps(names, 3, failures=("boom",), fails=0.1, patience=0.9, pauses=0.8)
+        steps = play.some_steps(names, 3, failures=("boom",), fails=0.1, timeouts=0.9, pauses=0.8)
         play.client(f"client-{number}", steps)
     await play.finish()
 

@@ -37,7 +37,7 @@ class Taking:
         after: Items after which it leaves by an error of its own; None if it does not.
         slow: Seconds that it takes for each item.
         asks: Whether it asks the same actor after each item.
-        patience: Seconds for each item, or None.
+        timeout: Seconds for each item, or None.
     """
 
     name: str
@@ -46,7 +46,7 @@ class Taking:
     after: int | None
     slow: float
     asks: bool
-    patience: float | None
+    timeout: float | None
 
 
 def some_taking(play: Play) -> Taking:
@@ -91,7 +91,7 @@ class Takes:
         except (Left, Deadlock) as error:
             self.play.seen[f"a taker: {type(error).__name__}"] += 1
             self.play.keep(error)
-            self.entry.gave_up = True
+            self.entry.sender_left = True
         except AskCancelled as error:
             # Another one that takes of the same stream was cancelled, or this one.
             self.play.ledger.settles(self.entry, error)
@@ -101,7 +101,7 @@ class Takes:
         except BaseException as error:
             self.play.seen["a taker: cancelled"] += 1
             self.play.keep(error)
-            self.entry.gave_up = True
+            self.entry.sender_left = True
             raise
         else:
             whole = self.got == self.taking.items.count
@@ -113,21 +113,21 @@ class Takes:
         ask = self.play.refs[taking.name].ask_stream
         ahead = self.play.notes["credits"]
         if taking.way == "loop":
-            async for item in ask(taking.items, timeout=taking.patience, credits=ahead):
+            async for item in ask(taking.items, timeout=taking.timeout, credits=ahead):
                 await self._with(item)
         elif taking.way == "list":
-            stream = ask(taking.items, timeout=taking.patience, credits=ahead)
+            stream = ask(taking.items, timeout=taking.timeout, credits=ahead)
             items = [self._counts(item) async for item in stream]
             self.play.ledger.demand(self.got == len(items), "the list is whole", items)
         elif taking.way == "variable":
-            stream = ask(taking.items, timeout=taking.patience, credits=ahead)
+            stream = ask(taking.items, timeout=taking.timeout, credits=ahead)
             try:
                 async for item in stream:
                     await self._with(item)
             finally:
                 await stream.aclose()
         else:
-            async with ask(taking.items, timeout=taking.patience, credits=ahead) as items_:
+            async with ask(taking.items, timeout=taking.timeout, credits=ahead) as items_:
                 async for item in items_:
                     await self._with(item)
 
@@ -155,12 +155,12 @@ async def asks(play: Play, who: str, name: str) -> None:
     try:
         reply = await ref.ask(job)
     except Deadlock:
-        entry.gave_up = True
+        entry.sender_left = True
         raise
     except Exception as error:
         play.ledger.settles(entry, error)
     except BaseException:
-        entry.gave_up = True
+        entry.sender_left = True
         raise
     else:
         play.ledger.settles(entry, reply)
@@ -190,7 +190,7 @@ class Reader(Worker):
                 except TimeoutError:
                     # While what was raised is kept.
                     await asks(self.play, takes.who, job.taking.name)
-            self.play.ledger.goes_on(life)
+            self.play.ledger.resumes(life)
         return job.number
 
 
@@ -285,7 +285,7 @@ async def _shares(play: Play) -> None:
         if errors:
             play.ledger.settles(entry, errors[0])
         else:
-            entry.gave_up = True
+            entry.sender_left = True
     await asks(play, "who shared", name)
 
 
@@ -293,8 +293,8 @@ async def _asks_the_reader(play: Play) -> None:
     for _ in range(2):
         seconds = play.pause() if play.chance(0.5) else None
         job = TakeIt(play.number(), (), some_taking(play), seconds)
-        patience = 2 * play.pause() if play.chance(0.3) else None
-        await play.sender("asks the reader").ask(play.refs["reader"], job, patience)
+        timeout = 2 * play.pause() if play.chance(0.3) else None
+        await play.sender("asks the reader").ask(play.refs["reader"], job, timeout)
 
 
 @program
@@ -309,13 +309,13 @@ def _races(play: Play) -> Do[None, Any]:
     def takes() -> Do[None, Any]:
         try:
             replies = yield from free_ask_stream(
-                play.refs[name], items, timeout=taking.patience, credits=play.notes["credits"]
+                play.refs[name], items, timeout=taking.timeout, credits=play.notes["credits"]
             )
             while isinstance((yield from replies.next()), Some):
                 ahead[1] += 1
                 yield from free_sleep(taking.slow)
         finally:
-            entry.gave_up = True
+            entry.sender_left = True
 
     seconds = play.pause()
     running: Any = scoped(takes())  # a time limit alone is no scope

@@ -32,7 +32,7 @@ RUNS_BETWEEN_COLLECTIONS: Final = 20
 
 
 @dataclass(slots=True)
-class Found:
+class SearchOutcome:
     """What a search came upon.
 
     Attributes:
@@ -111,14 +111,14 @@ def search(
     progress: Callable[[int, int], object] | None = None,
     wanted: Callable[[int], bool] | None = None,
     ran: Callable[[int, Run[Any]], object] | None = None,
-) -> Found:
+) -> SearchOutcome:
     """Run what a strategy proposes, until a run fails or enough have passed.
 
     Args:
         wanted: Whether to run the schedule of this number, counted from 1, or to pass over
             it. None runs them all.
     """
-    found = Found()
+    found = SearchOutcome()
     with guarded(), without_gc():
         for number in takewhile(lambda _: not plan.done, range(1, schedules + 1)):
             chooser, draw = plan.propose()
@@ -158,7 +158,7 @@ def key_of(run: Run[Any]) -> int | None:
     """Hash the schedule of a run, the same in every process.
 
     Returns:
-        The hash; None if the run was given up, because it could show nothing new.
+        The hash; None if the run was abandoned, because it could show nothing new.
     """
     return None if type(run.error) is Redundant else hash(run.recorded.choices)
 

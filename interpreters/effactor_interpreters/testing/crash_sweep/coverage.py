@@ -1,4 +1,4 @@
-"""`Reach`: which lines, recoveries and timeouts of the user's programs the trials have reached."""
+"""`ProgramCoverage`: the user's lines, recoveries and timeouts that the trials have reached."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.crash_sweep.hooks import Hook
 
 
-class _Body(NamedTuple):
+class _GeneratorCode(NamedTuple):
     """The code of a generator function; two codes can be equal although their files differ."""
 
     file: str
@@ -38,11 +38,11 @@ class _TimeoutSite(NamedTuple):
 
 
 @final
-class Reach:
+class ProgramCoverage:
     """It learns from replays, so it knows only the programs that some trial has built."""
 
     def __init__(self) -> None:
-        self._lines: dict[_Body, set[int]] = {}
+        self._lines: dict[_GeneratorCode, set[int]] = {}
         self._recoveries: dict[str, bool] = {}  # whether each has run, by its file and line
         self._timeouts: dict[_TimeoutSite, float] = {}  # with the first length that was seen
         self._fired: set[_TimeoutSite] = set()
@@ -63,7 +63,7 @@ class Reach:
         is_body = code.co_flags & CO_GENERATOR and code.co_name != "<genexpr>"
         if not is_body or not is_users(code.co_filename):
             return None
-        return self._lines.setdefault(_Body(code.co_filename, code), set())
+        return self._lines.setdefault(_GeneratorCode(code.co_filename, code), set())
 
     def built(self, node: Any, site: str) -> None:
         """Learn of a part of a program that the user's code has built at a file and line."""

@@ -1,4 +1,4 @@
-"""What may happen next in the simulated world, which of it does, and when it has settled.
+"""What may happen next in the simulated world, and which of it does.
 
 Time passes for free only while nothing is due. A timer that fires although a message, a packet or a
 sleep is due makes these late, and the time that passes is taken from `max_delay`. A sleep that
@@ -9,43 +9,30 @@ With `order="asyncio"` the loop has asyncio's turns: it runs what was ready when
 then looks for packets, then for timers that are due, and their callbacks join the end of the queue.
 So these events are offered between two turns alone, and the next turn waits for those that cannot
 be late.
-
-Heartbeats, polling and endless retries keep a run going without any progress. So `Rounds` counts
-time in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabilization",
-2000): a round is over when each timer that was set at its beginning has fired or been
-cancelled, and no message is under way. What liveness demands must have happened after some rounds.
-
-With `cancel_anywhere`, to cancel a task is one more option of each step, until the task has ended.
-It is offered only beside other options, and after them. So it is never the default, keeps no run
-alive and ends no deadlock. Strategies that enumerate find it among the options.
-
-A strategy that draws would take it within the first few steps. So it does not see it: each moment
-gets the probability 1/n, where n is the number of moments in the first run. That spreads over a
-task of any length, and leaves about a third of the runs without a cancellation.
 """
 
 from __future__ import annotations
 
-import asyncio
 import sys
 from collections import deque
-from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Event, Firing, short
-from effactor_interpreters.simulation.events.timers import SOON, Reach, VirtualTimer
+from effactor_interpreters.simulation.events.events import (
+    Arrival,
+    Firing,
+    SimulatedEvent,
+)
+from effactor_interpreters.simulation.events.timers import SOON, TimerReach
 from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.guard import waits_at
-from effactor_interpreters.simulation.sandbox.patches import current_world
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.simulation.events.events import Key
@@ -110,9 +97,9 @@ class Departure(NamedTuple):
     """
 
     step: int
-    event: Event
-    default: Event
-    passed_over: list[Event]
+    event: SimulatedEvent
+    default: SimulatedEvent
+    passed_over: list[SimulatedEvent]
     position: int
     option: int
     at: int
@@ -137,10 +124,10 @@ class Options:
         self.deviations: list[Departure] = []
         self.delayed: int = 0
         self.has_reordered: bool = False
-        self.reach: Reach = Reach(world.timers)
+        self.reach: TimerReach = TimerReach(world.timers)
         self.left_out: dict[str, None] = {}
         self.until: int = sys.maxsize
-        self.cancellable: dict[Event, Any] = {}
+        self.cancellable: dict[SimulatedEvent, Any] = {}
         self.moments: int = 0
         self.horizon: int = 0
         self._world = world
@@ -151,7 +138,7 @@ class Options:
         self._turn_ends = 0  # with the event of this number
         self._has_polled = False  # whether the next turn has looked for packets already
 
-    def told(self) -> Iterator[tuple[int, Event, Event, float]]:
+    def told(self) -> Iterator[tuple[int, SimulatedEvent, SimulatedEvent, float]]:
         """List the deviations for people; those that make one event late count as one."""
         told: set[Key] = set()
         for step, event, default, passed, *_ in self.deviations:
@@ -164,7 +151,7 @@ class Options:
                 told.add(latest.key)
                 yield step, event, latest, late / SECOND
 
-    def now(self, *, timers: bool = True) -> list[Event]:
+    def now(self, *, timers: bool = True) -> list[SimulatedEvent]:
         """List what may happen next, in the default order."""
         world = self._world
         is_fair = world.rounds.is_fair
@@ -177,7 +164,7 @@ class Options:
         wake_ups = world.wake_ups
         if wake_ups.ready:
             ready = wake_ups.among(ready, world)
-        late: list[Event] = []
+        late: list[SimulatedEvent] = []
         if faults is not None:
             ready, late = faults.sift(ready)
             timers = timers and not (is_fair and (ready or late))
@@ -192,14 +179,21 @@ class Options:
         return self._with_the_outside(ready, late, timers=timers, between_turns=between_turns)
 
     def _with_the_outside(
-        self, ready: list[Event], late: list[Event], *, timers: bool, between_turns: bool
-    ) -> list[Event]:
+        self,
+        ready: list[SimulatedEvent],
+        late: list[SimulatedEvent],
+        *,
+        timers: bool,
+        between_turns: bool,
+    ) -> list[SimulatedEvent]:
         """Add packets, threads and timers, where a live loop would notice them."""
         world, now = self._world, self._world.nanoseconds
         has_polled = self._has_polled and bool(ready)
         arrivals = [each for each in world.arrivals if not (has_polled and each.is_prompt)]
-        first: list[Event] = [each for each in arrivals if each.is_prompt and between_turns]
-        last: list[Event] = [each for each in arrivals if each not in first]
+        first: list[SimulatedEvent] = [
+            each for each in arrivals if each.is_prompt and between_turns
+        ]
+        last: list[SimulatedEvent] = [each for each in arrivals if each not in first]
         if self._max_delay:
             late += [way for arrival in arrivals for way in arrival.ways[1:]]
         elif first and self._exact:
@@ -251,11 +245,11 @@ class Options:
     def _comes_last(self, firing: Firing) -> bool:
         return firing.timer.late_until > self._world.steps
 
-    def cancellations(self) -> list[Event]:
+    def cancellations(self) -> list[SimulatedEvent]:
         """List the events of `cancel_anywhere` whose task has not ended."""
         return [event for event, task in self.cancellable.items() if not task.done()]
 
-    def choose(self, options: list[Event]) -> Event | None:
+    def choose(self, options: list[SimulatedEvent]) -> SimulatedEvent | None:
         """Choose what happens next.
 
         Returns:
@@ -304,7 +298,7 @@ class Options:
             self.reach.note(world.nanoseconds - self.delayed)
         return event
 
-    def _fires(self, firing: Firing, options: list[Event]) -> None:
+    def _fires(self, firing: Firing, options: list[SimulatedEvent]) -> None:
         """Note what a timer that fires has made late."""
         world, timer = self._world, firing.timer
         self.has_reordered |= bool(world.wake_ups.ready)
@@ -320,130 +314,3 @@ class Options:
             due = max(world.nanoseconds, other.timer.when if type(other) is Firing else 0)
             if due < timer.when:
                 self._late[other.key] = self._late.get(other.key, 0) + timer.when - due
-
-
-STEADY: Final = 5
-"""A run has settled when for so many rounds only timers have fired that always come back."""
-
-PATIENCE: Final = 100
-"""After so many rounds nothing new is expected, whatever the timers are for."""
-
-_EARLY: Final = 100
-_BEATS: Final = 200
-
-
-class Rounds:
-    """Counts the rounds since something began.
-
-    Args:
-        ending: Whether all that is left is to settle. Then no message waits for ever: timers
-            come before messages in the first rounds alone.
-
-    Attributes:
-        passed: How many rounds are over.
-        steady: In how many of them, without a break up to now, only timers have fired that
-            always come back.
-        is_fair: Whether timers wait until no message is under way.
-        is_cut: Whether a round was ended early, as others had fired often before one of its timers.
-        rested: The step before which no message was under way the last time.
-    """
-
-    def __init__(self, world: SimulatedWorld, *, ending: bool = False) -> None:
-        self.passed: int = 0
-        self.steady: int = 0
-        self.is_fair: bool = False
-        self.is_cut: bool = False
-        self.rested: int = world.steps
-        self._world = world
-        self._ending = ending
-        self._left: list[VirtualTimer] = world.timers.pending()  # of those that it began with
-        self._fired = 0
-        self._others = False
-        self._early = 0
-
-    def fires(self, timer: VirtualTimer, *, early: bool) -> None:
-        """Learn that a timer is about to fire."""
-        if early:
-            self._early += 1
-            self.is_fair = self._ending and (self.is_fair or self._early >= _EARLY)
-        else:
-            self.rested = self._world.steps
-            self._count()
-        self._fired += 1
-        self._others = self._others or not timer.recurs
-
-    def _count(self) -> None:
-        """Begin another round if this one is over."""
-        left = self._left
-        while left and (left[-1].cancelled or left[-1].source in self._world.paused):
-            left.pop()
-        if left and self._fired < _BEATS:
-            return
-        self.is_cut = bool(left)
-        self.passed += 1
-        self.steady = 0 if self._others else self.steady + 1
-        self.is_fair = self._ending and (self.is_fair or self.steady > 0)
-        self._fired, self._others = 0, False
-        self._left = self._world.timers.pending()
-
-
-def cancel_anywhere(task: asyncio.Task[Any]) -> None:
-    """Let the simulator choose the `await` at which a task is cancelled, or none.
-
-    The call returns at once. From then on, the simulator may call `task.cancel()` between any two
-    steps: also before the task has begun, and when the result that it waits for is already there.
-    In the default order the task is not cancelled, so the test must accept both outcomes.
-
-    Args:
-        task: The task. Each call cancels it at most once. Call the function twice to test a second
-            cancellation during the cleanup.
-
-    Raises:
-        TypeError: If *task* is no `asyncio.Task`.
-        RuntimeError: If the task does not run in a simulation.
-
-    Example:
-        >>> import asyncio
-        >>> from effactor.interpreters import cancel_anywhere, explore
-        >>> async def releases_the_lock() -> None:
-        ...     lock = asyncio.Lock()
-        ...
-        ...     async def work() -> None:
-        ...         await lock.acquire()
-        ...         await asyncio.sleep(1)
-        ...         lock.release()  # not in a `finally`
-        ...
-        ...     task = asyncio.create_task(work())
-        ...     cancel_anywhere(task)
-        ...     await asyncio.wait([task])
-        ...     assert not lock.locked()
-        >>> explore(releases_the_lock).ok
-        False
-    """
-    if not isinstance(task, asyncio.Task):  # pyright: ignore[reportUnnecessaryIsInstance]
-        raise TypeError(f"cancel_anywhere: task must come from create_task, got {quoted(task)}")
-    world = current_world()
-    if world is None or task.get_loop() is not world.loop():
-        raise RuntimeError(
-            "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
-        )
-    path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
-    key = world.numbered((path, "cancel"))
-    order, words = (-world.origin, world.number()), f"{short(path)} was cancelled"
-    event = Arrival(order, key, path, owner, words, task.cancel, is_prompt=False, ways=[])
-    event.ways.append(event)
-    if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):
-        world.tape.chooser = partial(_draw, world, world.tape.chooser)
-    world.options.cancellable[event] = task
-
-
-def _draw(world: SimulatedWorld, chooser: Any, position: int, options: Sequence[Event]) -> int:
-    """Draw a cancellation, or else let *chooser* take one of the other options."""
-    cancellable, moments = world.options.cancellable, world.options.moments
-    # Beyond the first run's length, or without one, ever more rarely: any moment can be reached.
-    odds = world.options.horizon if moments <= world.options.horizon else 3 * (moments + 1)
-    for index, event in enumerate(options):
-        if event in cancellable and chooser.uniform() * odds < 1:
-            return index
-    others = [event for event in options if event not in cancellable]
-    return options.index(others[chooser(position, others)])

@@ -1,0 +1,69 @@
+"""The strategy `deviations`: all schedules, those closest to the default order first."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.choices.script import (
+    FollowingChoices,
+)
+from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor_interpreters.simulation.scenario.recording import RecordedChoices
+
+
+class Deviations(Strategy):
+    """All tapes with no deviation, then with one, then with two, and so on.
+
+    Delay bounding: Emmi, Qadeer, Rakamaric, "Delay-Bounded Scheduling", POPL 2011.
+
+    Args:
+        most: How many deviations to try at most; None for no limit.
+    """
+
+    def __init__(self, seed: int, most: int | None = None) -> None:
+        super().__init__(seed)
+        self._most = most
+        self._current: dict[int, int] = {}
+        # One iterator a run, over its tape with one more deviation: the tapes
+        # themselves would be too many to keep.
+        self._queue: deque[Iterator[dict[int, int]]] = deque()
+
+    @property
+    @override
+    def done(self) -> bool:
+        """Whether all tapes that it is to try have been tried."""
+        return self.exhausted or (self._most is not None and self.bound == self._most)
+
+    @override
+    def propose(self) -> Proposal:
+        """Propose the next tape, fewest deviations first, earliest first."""
+        return Proposal(FollowingChoices(self._current, strict=True), 0)
+
+    @override
+    def observe(self, run: RecordedChoices) -> None:
+        """Queue this tape with one more deviation, later than its last."""
+        current = self._current
+        self._queue.append(_one_more(current, tuple(run.widths)))
+        while self._queue:
+            following = next(self._queue[0], None)
+            if following is not None:
+                if len(following) > len(current):
+                    self.bound: int | None = len(current)
+                self._current = following
+                return
+            self._queue.popleft()
+        self.bound = len(current)
+        self.exhausted = True
+
+
+def _one_more(deviations: dict[int, int], widths: tuple[int, ...]) -> Iterator[dict[int, int]]:
+    for position in range(max(deviations, default=-1) + 1, len(widths)):
+        for index in range(1, widths[position]):
+            yield {**deviations, position: index}

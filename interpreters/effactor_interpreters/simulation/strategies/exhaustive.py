@@ -1,0 +1,36 @@
+"""The strategy `exhaustive`: a depth-first search of all schedules."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.choices.script import (
+    FollowingChoices,
+)
+from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.scenario.recording import RecordedChoices
+
+
+class Exhaustive(Strategy):
+    """All tapes, depth first."""
+
+    _prefix: tuple[int, ...] = ()
+
+    @override
+    def propose(self) -> Proposal:
+        """Propose the next tape in lexicographic order."""
+        return Proposal(FollowingChoices(dict(enumerate(self._prefix)), strict=True), 0)
+
+    @override
+    def observe(self, run: RecordedChoices) -> None:
+        """Take the last choice that has another option left."""
+        choices, widths = run.choices, run.widths
+        for position in range(len(choices) - 1, -1, -1):
+            if choices[position] + 1 < widths[position]:
+                self._prefix = (*choices[:position], choices[position] + 1)
+                return
+        self.exhausted = True

@@ -1,0 +1,79 @@
+"""The strategy `pos`, partial order sampling.
+
+Yuan, Yang, Gu, "Partial Order Aware Concurrency Sampling", CAV 2018. Every event has a priority,
+drawn when it is first seen; of those that may happen, the highest does. Then the events that it
+raced with draw again, so that each order of racing events is about as likely as any other, however
+long the run is.
+"""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING, Final
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.events.events import Firing, SimulatedEvent
+from effactor_interpreters.simulation.strategies.sampling import Sampling
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor_interpreters.simulation.choices.script import (
+        Chooser,
+    )
+
+
+FAIR: Final = 500
+"""After how many choices all priorities are drawn anew."""
+
+EARLY: Final = 20
+"""The same, after how many timers that fired although something else could happen."""
+
+
+class Priorities:
+    """Chooses by priorities that racing events draw anew.
+
+    Args:
+        seed: Any text; equal texts give equal choices on every platform.
+    """
+
+    draws: bool = True
+
+    def __init__(self, seed: str) -> None:
+        self.uniform: Callable[[], float] = random.Random(seed).random  # schedules are no secrets
+        self._drawn: dict[object, float] = {}
+        self._early = 0
+
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
+        """Take the highest priority."""
+        drawn, draw = self._drawn, self.uniform
+        if position % FAIR == FAIR - 1 or self._early == EARLY:
+            drawn.clear()  # an event of low priority must not starve beside an endless timer
+            self._early = 0
+        best, highest = 0, -1.0
+        for index, event in enumerate(options):
+            key = event.key
+            priority = drawn.get(key)
+            if priority is None:
+                priority = drawn[key] = draw()
+            if priority > highest:
+                best, highest = index, priority
+        chosen = options[best]
+        target = chosen.target
+        is_timer = type(chosen) is Firing
+        if type(chosen) is Firing and chosen.is_early:
+            self._early += 1
+        for event in options:
+            if event.target == target or (is_timer and type(event) is Firing):
+                drawn.pop(event.key, None)
+        return best
+
+
+class PartialOrderSampling(Sampling):
+    """The strategy `pos`."""
+
+    @override
+    def sample(self, number: int) -> Chooser:
+        """Draw the schedule of the *number*-th run, counted from 1."""
+        return Priorities(f"{self._seed}:{number}:pos")

@@ -1,0 +1,53 @@
+"""`Sampling`, the base class of the strategies that draw schedules, and the strategy `random`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from typing_extensions import override
+
+from effactor_interpreters.simulation.choices.script import (
+    Chooser,
+    UniformRandom,
+    default,
+)
+from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.scenario.recording import RecordedChoices
+
+
+class Sampling(Strategy):
+    """The default order first, then a schedule of its own for each run."""
+
+    samples = True
+    _runs = -1
+    _measured = 1  # runs that all processes make
+
+    def sample(self, number: int) -> Chooser:
+        """Draw the schedule of the *number*-th run, counted from 1."""
+        raise NotImplementedError
+
+    @override
+    def propose(self) -> Proposal:
+        """Propose the next run."""
+        self._runs += 1
+        self.independent: bool = self._runs >= self._measured
+        if self._runs == 0:
+            return Proposal(default, 0)
+        return Proposal(self.sample(self._runs), self._runs)
+
+    @override
+    def observe(self, run: RecordedChoices) -> None:
+        """Notice a run without choices and without chance: it is the only one."""
+        if self._runs <= 0:
+            self.exhausted: bool = not run.widths and not run.drew
+
+
+class RandomWalk(Sampling):
+    """The strategy `random`: each option with equal probability."""
+
+    @override
+    def sample(self, number: int) -> Chooser:
+        """Draw the schedule of the *number*-th run, counted from 1."""
+        return UniformRandom(f"{self._seed}:{number}:schedule")

@@ -1,0 +1,94 @@
+"""`cancel_anywhere`: the simulator chooses the `await` at which a task is cancelled.
+
+With `cancel_anywhere`, to cancel a task is one more option of each step, until the task has ended.
+It is offered only beside other options, and after them. So it is never the default, keeps no run
+alive and ends no deadlock. Strategies that enumerate find it among the options.
+
+A strategy that draws would take it within the first few steps. So it does not see it: each moment
+gets the probability 1/n, where n is the number of moments in the first run. That spreads over a
+task of any length, and leaves about a third of the runs without a cancellation.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from effactor._quoting import quoted
+from effactor_interpreters.simulation.events.events import (
+    SCENARIO,
+    Arrival,
+    SimulatedEvent,
+    short,
+)
+from effactor_interpreters.simulation.sandbox.patches import current_world
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.simulation.world.world import SimulatedWorld
+
+
+def cancel_anywhere(task: asyncio.Task[Any]) -> None:
+    """Let the simulator choose the `await` at which a task is cancelled, or none.
+
+    The call returns at once. From then on, the simulator may call `task.cancel()` between any two
+    steps: also before the task has begun, and when the result that it waits for is already there.
+    In the default order the task is not cancelled, so the test must accept both outcomes.
+
+    Args:
+        task: The task. Each call cancels it at most once. Call the function twice to test a second
+            cancellation during the cleanup.
+
+    Raises:
+        TypeError: If *task* is no `asyncio.Task`.
+        RuntimeError: If the task does not run in a simulation.
+
+    Example:
+        >>> import asyncio
+        >>> from effactor.interpreters import cancel_anywhere, explore
+        >>> async def releases_the_lock() -> None:
+        ...     lock = asyncio.Lock()
+        ...
+        ...     async def work() -> None:
+        ...         await lock.acquire()
+        ...         await asyncio.sleep(1)
+        ...         lock.release()  # not in a `finally`
+        ...
+        ...     task = asyncio.create_task(work())
+        ...     cancel_anywhere(task)
+        ...     await asyncio.wait([task])
+        ...     assert not lock.locked()
+        >>> explore(releases_the_lock).ok
+        False
+    """
+    if not isinstance(task, asyncio.Task):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"cancel_anywhere: task must come from create_task, got {quoted(task)}")
+    world = current_world()
+    if world is None or task.get_loop() is not world.loop():
+        raise RuntimeError(
+            "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
+        )
+    path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
+    key = world.numbered((path, "cancel"))
+    order, words = (-world.origin, world.number()), f"{short(path)} was cancelled"
+    event = Arrival(order, key, path, owner, words, task.cancel, is_prompt=False, ways=[])
+    event.ways.append(event)
+    if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):
+        world.tape.chooser = partial(_draw, world, world.tape.chooser)
+    world.options.cancellable[event] = task
+
+
+def _draw(
+    world: SimulatedWorld, chooser: Any, position: int, options: Sequence[SimulatedEvent]
+) -> int:
+    """Draw a cancellation, or else let *chooser* take one of the other options."""
+    cancellable, moments = world.options.cancellable, world.options.moments
+    # Beyond the first run's length, or without one, ever more rarely: any moment can be reached.
+    odds = world.options.horizon if moments <= world.options.horizon else 3 * (moments + 1)
+    for index, event in enumerate(options):
+        if event in cancellable and chooser.uniform() * odds < 1:
+            return index
+    others = [event for event in options if event not in cancellable]
+    return options.index(others[chooser(position, others)])
