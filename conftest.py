@@ -69,7 +69,7 @@ pytest_plugins = [
     "tiers",
 ]
 
-os.environ.pop("COLUMNS", None)  # reports are as wide as it says
+os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 
 # A deadline reads the wall clock: on a busy machine it fails a test that is right. Each run draws
 # other examples, so few are enough.
@@ -80,7 +80,7 @@ settings.load_profile("effactor")
 def pytest_configure() -> None:
     """Let each event loop notice that it hangs, and Ctrl-C work.
 
-    What a shell starts in the background is deaf to Ctrl-C.
+    A process that a shell starts in the background ignores SIGINT, and its children inherit that.
     """
     selectors.DefaultSelector = hanging.Selector  # type: ignore[misc]
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -93,7 +93,7 @@ def _first_property(_: None) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Spare the garbage collector what stays until the end: thousands of tests, and all modules."""
+    """Freeze the collected tests and all modules, so that the garbage collector skips them."""
     # Hypothesis's first test asks the collector who holds its generator, and warns if that is
     # frozen. It does so only with the settings that it has where the variable CI is set.
     _first_property()
@@ -121,9 +121,10 @@ class Page(Document):
         self.namespace = self.module.__dict__
         self.printed = ""
         self.files: list[str] = []
-        # What reads the source of a function finds a file of Python alone, with the same lines.
-        other = r"(?ms)(\A|^```$).*?(^```python$|\Z)"
-        code = re.sub(other, lambda found: "\n" * found[0].count("\n"), text)
+        # Tools that read the source of a function need a Python file with the same line numbers.
+        # So they get the page with empty lines instead of everything outside its Python blocks.
+        outside_python = r"(?ms)(\A|^```$).*?(^```python$|\Z)"
+        code = re.sub(outside_python, lambda match: "\n" * match[0].count("\n"), text)
         linecache.cache[path] = len(code), None, code.splitlines(keepends=True), path
 
     @cached_property
@@ -136,12 +137,13 @@ class Page(Document):
     @override
     def evaluate(self, example: Example, evaluator: Evaluator) -> None:
         output = StringIO()
-        name = re.match(r"# (\w+)\.py\n", str(example.parsed))
-        if name is not None:
-            (self.folder / f"{name[1]}.py").write_text(str(example.parsed), encoding="utf-8")
-            if name[1].startswith("test_"):
+        header = re.match(r"# (\w+)\.py\n", str(example.parsed))
+        if header is not None:
+            module_name = header[1]
+            (self.folder / f"{module_name}.py").write_text(str(example.parsed), encoding="utf-8")
+            if module_name.startswith("test_"):
                 return  # pytest runs it, in a console block
-            self.files.append(name[1])
+            self.files.append(module_name)
         # An example may have a module of the same name.
         hidden = {file: sys.modules.pop(file) for file in self.files if file in sys.modules}
         try:
@@ -196,17 +198,17 @@ def run_session(example: Example) -> str | None:
     checker = OutputChecker()
     if checker.check_output(expected, result.stdout, ELLIPSIS | NORMALIZE_WHITESPACE):
         return None
-    found = checker.output_difference(Expected("", expected), result.stdout, REPORT_NDIFF)
-    return found + result.stderr
+    difference = checker.output_difference(Expected("", expected), result.stdout, REPORT_NDIFF)
+    return difference + result.stderr
 
 
 def write_file(example: Example) -> None:
     """Put a ``yaml`` block into the page's folder if its first line names a file."""
     page = example.document
     assert isinstance(page, Page)
-    name = re.match(r"# (\w+\.yaml)\n", str(example.parsed))
-    if name is not None:
-        (page.folder / name[1]).write_text(str(example.parsed), encoding="utf-8")
+    header = re.match(r"# (\w+\.yaml)\n", str(example.parsed))
+    if header is not None:
+        (page.folder / header[1]).write_text(str(example.parsed), encoding="utf-8")
 
 
 def refuse_fence(example: Example) -> str:

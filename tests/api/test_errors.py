@@ -33,7 +33,7 @@ class Unspeakable:
 
 def made_with(cls: Any, value: Any) -> Any:
     """Make an error that holds *value* wherever it takes a value of the user's."""
-    known: dict[str, Any] = {
+    by_annotation: dict[str, object] = {
         "object": value,
         "BaseException": ValueError(value),
         "tuple[E_co, ...]": (value,) * 1_000,
@@ -48,8 +48,11 @@ def made_with(cls: Any, value: Any) -> Any:
         "tuple[type[Any], ...]": (int,),
         "Mapping[str, tuple[str, ...]]": {f"/{n}": ("/b",) for n in range(1_000)},
     }
-    parameters = [*inspect.signature(cls.__init__).parameters.values()][1:]
-    return cls(*(known[p.annotation] for p in parameters if p.kind is not p.KEYWORD_ONLY))
+    _self, *parameters = inspect.signature(cls.__init__).parameters.values()
+    positional = [
+        parameter for parameter in parameters if parameter.kind is not parameter.KEYWORD_ONLY
+    ]
+    return cls(*(by_annotation[parameter.annotation] for parameter in positional))
 
 
 @pytest.mark.parametrize("cls", ERRORS)
@@ -68,7 +71,8 @@ def test_a_pickled_one_has_its_facts_whole(cls: Any) -> None:
     error = made_with(cls, Pay(bytes(1_000)))
     again: Any = pickle.loads(pickle.dumps(error))
     assert type(again) is cls
-    assert canonical((again.args, again.__dict__)) == canonical((error.args, error.__dict__))
+    assert canonical(again.args) == canonical(error.args)
+    assert canonical(again.__dict__) == canonical(error.__dict__)
 
 
 def test_a_deadlock_of_many_names_the_first_few() -> None:
@@ -95,4 +99,6 @@ def test_an_error_is_what_python_calls_it_too(error: Any, kind: type[Exception])
         caught += group.exceptions
     assert caught == [error]
     if isinstance(error, OSError):
-        assert (error.errno, error.strerror, error.filename) == (None, None, None)
+        assert error.errno is None
+        assert error.strerror is None
+        assert error.filename is None

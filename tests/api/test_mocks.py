@@ -22,9 +22,13 @@ MOCKS = [
 async def test_a_mock_of_a_ref_can_be_awaited_where_a_ref_can(make: Any) -> None:
     ref = make()
     ref.ask.return_value = 3
-    ref.tell.return_value = ref.stop.return_value = ref.join.return_value = None
+    ref.tell.return_value = None
+    ref.stop.return_value = None
+    ref.join.return_value = None
     assert await ref.ask("tea", timeout=1) == 3
-    assert await ref.tell("tea") is await ref.stop() is await ref.join() is None
+    assert await ref.tell("tea") is None
+    assert await ref.stop() is None
+    assert await ref.join() is None
     ref.tell_nowait("tea")
     ref.ask.assert_awaited_once_with("tea", timeout=1)
     with pytest.raises(AttributeError, match="has no attribute 'aks'"):

@@ -61,23 +61,23 @@ def test_each_name_has_one_home() -> None:
         "Faults": ["faults", "interpreters"],
         "Trace": ["interpreters", "traces"],
     }
-    assert [
-        name for name in effactor.__all__ if (name, id(getattr(effactor, name))) not in homes
-    ] == []
+    for name in effactor.__all__:
+        assert (name, id(getattr(effactor, name))) in homes
 
 
 def test_no_two_public_classes_have_the_same_name() -> None:
     classes = defaultdict[str, set[type]](set)
     for module in HOMES:
         for name in module.__all__:
-            if isinstance(value := getattr(module, name), type):
+            value = getattr(module, name)
+            if isinstance(value, type):
                 classes[name].add(value)
-    assert {name: found for name, found in classes.items() if len(found) > 1} == {}
+    assert {name: named for name, named in classes.items() if len(named) > 1} == {}
 
 
 def test_all_other_modules_begin_with_an_underscore() -> None:
-    found = {each.name for each in pkgutil.walk_packages(effactor.__path__, "effactor.")}
-    assert {name for name in found if "._" not in name} == {
+    names = {module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")}
+    assert {name for name in names if "._" not in name} == {
         *(module.__name__ for module in (*HOMES, *COMPAT)),
         *("effactor.cli", "effactor.compat", "effactor.consistency.models", "effactor.flow.quorum"),
     }
@@ -100,7 +100,9 @@ def test_a_system_shows_only_its_documented_attributes() -> None:
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
 def test_a_public_module_shows_its_public_names(module: Any) -> None:
-    shown = [*module.__all__, *(PARTS if module is effactor else [])]
+    shown = list(module.__all__)
+    if module is effactor:
+        shown += PARTS
     assert len({*shown}) == len(shown)
     assert [name for name in dir(module) if not name.startswith("_")] == sorted(shown)
     assert all(getattr(module, name) is not None for name in shown)
@@ -122,7 +124,8 @@ def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatc
 
 def test_a_simulation_shows_public_names() -> None:
     def scenario(sim: Simulation) -> None:
-        assert {"spawn", "run", "always"} < set(dir(Simulation)) < set(dir(sim))
+        assert {"spawn", "run", "always"} < set(dir(Simulation))
+        assert set(dir(Simulation)) < set(dir(sim))
         assert "system" in dir(sim)
         assert not [name for name in dir(sim) if name[0] == "_" and name[:2] != "__"]
 
@@ -166,5 +169,6 @@ def test_the_methods_that_the_guides_name_are_listed_and_documented(name: str, k
     guides = [path.read_text("utf-8") for path in Path(__file__).parents[2].glob("docs/*/*.md")]
     named = set(re.findall(rf"\b{name}\.([a-z]\w*)\(", "".join(guides)))
     assert named
-    has = [it for it in sorted(named) if hasattr(kind, it)]
-    assert [it for it in has if it not in dir(kind) or not inspect.getdoc(getattr(kind, it))] == []
+    methods = [method for method in sorted(named) if hasattr(kind, method)]
+    assert [method for method in methods if method not in dir(kind)] == []
+    assert [method for method in methods if not inspect.getdoc(getattr(kind, method))] == []

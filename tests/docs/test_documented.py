@@ -36,7 +36,7 @@ MODULES = (
 )
 PUBLIC: set[str] = {
     name
-    for module in ("effactor", *(f"effactor.{each}" for each in MODULES))
+    for module in ("effactor", *(f"effactor.{part}" for part in MODULES))
     for name in import_module(module).__all__
 }
 
@@ -173,7 +173,7 @@ def test_a_public_name_is_shown_in_an_example(name: str) -> None:
     ],
 )
 def test_a_public_method_is_called_in_an_example(cls: type[Any], name: str) -> None:
-    # A page may hand it on uncalled, `lash(Program.from_value)`; hooks are defined.
+    # It also counts if a page passes the method, as in `lash(Program.from_value)`, or overrides it.
     assert re.search(rf"(\.|def ){name}\b", CODE), f"no example of {cls.__name__}.{name}"
 
 
@@ -207,6 +207,8 @@ def test_headings_on_the_page_of_errors_are_what_the_library_prints() -> None:
     for section in page.split("\n### ")[1:]:
         heading, _, text = section.partition("\n")
         printed = "\n".join(re.findall(r"(?ms)^```output\n(.*?)^```$", text))
-        for message in re.findall("`([^`]*: [^`]*)`", heading) if printed else ():
+        if not printed:
+            continue
+        for message in re.findall("`([^`]*: [^`]*)`", heading):
             pattern = ".*".join(re.escape(part.strip()) for part in message.split("..."))
             assert re.search(pattern, printed), f"{message!r} is not printed"

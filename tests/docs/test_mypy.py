@@ -137,8 +137,8 @@ run_free(greet("Ada"))
 def said(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
     """What mypy says of both files, a line an error.
 
-    In a process of its own, as mypy keeps millions of objects and changes the recursion limit;
-    and in one, as it reads effactor and the standard library anew in each.
+    mypy runs in another process, because it keeps millions of objects and changes the recursion
+    limit. It checks both files in one call, because each call reads effactor again.
     """
     folder = tmp_path_factory.mktemp("mypy")
     for name, text in {"mypy.ini": CONFIG, "exact.py": EXACT, "wrong.py": WRONG}.items():

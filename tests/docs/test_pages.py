@@ -25,7 +25,7 @@ from effactor.interpreters import explore
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from playwright.sync_api import Browser, Page, Request
+    from playwright.sync_api import Browser, ConsoleMessage, Page, Request
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -114,9 +114,13 @@ def page(browser: Browser, complaints: list[str]) -> Iterator[Page]:
         if not request.url.startswith(("http://127.0.0.1:", "data:")):
             complaints.append(f"request: {request.url}")
 
+    def note_error(message: ConsoleMessage) -> None:
+        if message.type == "error":
+            complaints.append(message.text)
+
     with browser.new_page() as page:
         page.set_default_timeout(120_000)
-        page.on("console", lambda said: complaints.extend([said.text] * (said.type == "error")))
+        page.on("console", note_error)
         page.on("pageerror", lambda error: complaints.append(str(error)))
         page.on("request", check)
         yield page
@@ -128,9 +132,10 @@ def look(page: Page, *, width: int, dark: bool) -> dict[str, Any]:
     page.emulate_media(color_scheme="dark" if dark else "light")
     for diagram in page.locator("pre.mermaid").all():
         diagram.locator("svg").wait_for()
-    found: dict[str, Any] = page.evaluate(LOOK)
-    assert found.pop("dark") is dark
-    return {problem: where for problem, where in found.items() if where}
+    report: dict[str, Any] = page.evaluate(LOOK)
+    is_dark = report.pop("dark")
+    assert is_dark is dark
+    return {problem: where for problem, where in report.items() if where}
 
 
 @in_each_look
@@ -182,19 +187,17 @@ def test_the_search_shows_the_right_guide_first(page: Page, site: str) -> None:
     terms = {guide: re.split(r",\s+", words[guide].get("first", "")) for guide in words}
     guides = {term: guide for guide in terms for term in terms[guide] if term} | QUESTIONS
     page.goto(f"{site}/search.html")
-    found = page.evaluate(SEARCH, [*guides])
-    assert {query: pages[:1] for query, pages in zip(guides, found, strict=True)} == {
-        query: [guide] for query, guide in guides.items()
-    }
+    results = page.evaluate(SEARCH, [*guides])
+    first_pages = {query: pages[:1] for query, pages in zip(guides, results, strict=True)}
+    assert first_pages == {query: [guide] for query, guide in guides.items()}
 
 
 def test_the_search_understands_everyday_words(page: Page, site: str) -> None:
     answers = tomllib.loads(Path(__file__).with_name("questions.toml").read_text("utf-8"))
     page.goto(f"{site}/search.html")
-    found = page.evaluate(SEARCH, [*answers])
-    wrong = {
-        question: pages
-        for (question, right), pages in zip(answers.items(), found, strict=True)
-        if not {*pages[:1]} & {*right.split()}
-    }
+    results = page.evaluate(SEARCH, [*answers])
+    wrong: dict[str, list[str]] = {}
+    for (question, right_pages), pages in zip(answers.items(), results, strict=True):
+        if not pages or pages[0] not in right_pages.split():
+            wrong[question] = pages
     assert len(wrong) < 0.15 * len(answers), wrong

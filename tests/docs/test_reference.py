@@ -17,7 +17,8 @@ _CLASS = re.compile(r"^\.\. autoclass:: (effactor\.\w+)\.(\w+)$", re.MULTILINE)
 _TYPE = re.compile(r"^\.\. py:type:: (\w+)$", re.MULTILINE)
 
 
-def described(page: str) -> set[Any]:
+def described(page: str) -> set[int]:
+    """Return the `id` of each object that a page describes."""
     names = set[tuple[str, str]]()
     for module, options in _MODULE.findall(page):
         given = dict(re.findall(r":([\w-]+): ?(.*)", options))
@@ -31,8 +32,8 @@ def described(page: str) -> set[Any]:
 
 
 def modules() -> list[Any]:
-    found = pkgutil.walk_packages(effactor.__path__, "effactor.")
-    loaded = [importlib.import_module(each.name) for each in found if "._" not in each.name]
+    names = [module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")]
+    loaded = [importlib.import_module(name) for name in names if "._" not in name]
     return [effactor, *(module for module in loaded if hasattr(module, "__all__"))]
 
 
@@ -54,7 +55,7 @@ def test_each_public_name_is_described_on_one_page() -> None:
     wrong: dict[str, list[str]] = {}
     for module in modules():
         for name in module.__all__:
-            on = pages[id(getattr(module, name))]
-            if len(on) != 1:
-                wrong[f"{module.__name__}.{name}"] = on
+            its_pages = pages[id(getattr(module, name))]
+            if len(its_pages) != 1:
+                wrong[f"{module.__name__}.{name}"] = its_pages
     assert wrong == {}

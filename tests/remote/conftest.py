@@ -25,7 +25,8 @@ def _over_model(_: pytest.FixtureRequest) -> Connect:
 
 def _over_server(request: pytest.FixtureRequest) -> Connect:
     server: RedisServer = request.getfixturevalue("redis_server")
-    time, prefix = VirtualTime(server), new_prefix()
+    time = VirtualTime(server)
+    prefix = new_prefix()
     return lambda: RedisBroker(time, prefix=prefix)
 
 
@@ -43,10 +44,11 @@ LIVE, SIMULATED = ONE_OF_EACH
 def run(request: pytest.FixtureRequest) -> Run:
     """Run a scenario that gets a function, which returns a broker for one more process."""
     world: World = request.param[0]
+    new_connect: Callable[[pytest.FixtureRequest], Connect] = request.param[1]
 
     def over_a_server(scenario: Callable[[Connect], Coroutine[Any, Any, Any]]) -> Any:
         async def body(_: ActorSystem) -> Any:
-            return await scenario(request.param[1](request))
+            return await scenario(new_connect(request))
 
         return world.run(body)
 

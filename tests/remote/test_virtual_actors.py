@@ -370,7 +370,7 @@ async def test_the_version_of_a_persistent_actor_refuses_a_process_that_was_paus
                 assert await system.ask(paused_cart.CART, "milk") == ["tea", "jam", "late", "milk"]
         finally:
             paused.kill()
-    assert printed == "goes on with ['tea', 'late']\n"  # and not "on_stopped"
+    assert printed == "continues with ['tea', 'late']\n"  # and not "on_stopped"
 
 
 @pytest.mark.parametrize("survivor", ["shop", "web"])

@@ -111,9 +111,10 @@ async def test_an_agent_opens_and_closes_what_its_tasks_need() -> None:
 async def test_each_yield_is_a_chunk_at_once() -> None:
     names = await names_of(TOKENS)
     async with AgentSystem() as system:
-        told = [event async for event in system.run(names["LLMAgent"], "actors")]
-    chunks = [event.data for event in told if event.type == "task_chunk"]
-    assert chunks == told[-1].data == ["all", "about", "actors"]
+        events = [event async for event in system.run(names["LLMAgent"], "actors")]
+    chunks = [event.data for event in events if event.type == "task_chunk"]
+    assert chunks == ["all", "about", "actors"]
+    assert events[-1].data == chunks
 
 
 async def test_an_orchestrator_uses_all_six_primitives() -> None:
@@ -121,15 +122,15 @@ async def test_an_orchestrator_uses_all_six_primitives() -> None:
     names = await names_of(summary, TOKENS, ORCHESTRATOR)
     async with AgentSystem() as system:
         run = system.run(names["OrchestratorAgent"], "actors")
-        told = [event async for event in run]
+        events = [event async for event in run]
         assert run.result.output == ["all", "about", "actors"]
-    assert [event.type for event in told].count("task_cancelled") == 1  # who lost the race
-    ends = [event.data for event in told if event.type == "task_completed"]
+    assert [event.type for event in events].count("task_cancelled") == 1  # who lost the race
+    ends = [event.data for event in events if event.type == "task_completed"]
     assert ends.count("re: actors") == 1 + 2 + 2  # by ask, sequence and zip
     assert ends.count("first: actors") == 1
     assert [end for end in ends if "doc" in end] == [f"Summary: doc{n}..." for n in (1, 2, 3)]
-    (root,) = {event.task_id for event in told if event.parent_task_id is None}
-    assert {event.parent_task_id for event in told} == {None, root}
+    (root,) = {event.task_id for event in events if event.parent_task_id is None}
+    assert {event.parent_task_id for event in events} == {None, root}
 
 
 async def test_events_are_streamed_from_a_run_and_from_a_ref(

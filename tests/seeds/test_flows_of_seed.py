@@ -42,8 +42,8 @@ class Fallback(AgentActor[Exception, str]):
         return f"No essay: {input}"
 
 
-def merge(found: tuple[str, str]) -> str:
-    return " and ".join(found)
+def merge(findings: tuple[str, str]) -> str:
+    return " and ".join(findings)
 
 
 AGENTS = {kind.__name__: kind for kind in (Researcher, Analyst, Writer, Fallback)}

@@ -23,9 +23,9 @@ POLICIES, TELL = FENCE.findall(
 
 def names() -> dict[str, Any]:
     """Return what the block presupposes, and what it defines."""
-    found: dict[str, Any] = {**vars(effactor), "__name__": "seed", "process": str.upper}
-    exec(compile(POLICIES, "<stop policy>", "exec"), found)  # noqa: S102 - code of this folder
-    return found
+    scope: dict[str, Any] = {**vars(effactor), "__name__": "seed", "process": str.upper}
+    exec(compile(POLICIES, "<stop policy>", "exec"), scope)  # noqa: S102 - code of this folder
+    return scope
 
 
 async def test_a_one_time_worker_stops_after_one_message(system: ActorSystem) -> None:

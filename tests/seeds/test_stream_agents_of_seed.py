@@ -93,7 +93,7 @@ async def test_transfers_are_grouped_by_account(
 ) -> None:
     program = example("groupby")
     async with program.app:
-        # Which comes once it is handled.
+        # This error shows that the agent has handled the event.
         with pytest.raises(MessageDropped, match="the agent sent no reply"):
             await program.stream.ask(program.BankTransfer("a", 1.5))
 

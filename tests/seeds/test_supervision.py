@@ -28,7 +28,7 @@ class WorkerActor(Actor[str]):
 
 
 async def spawned(system: ActorSystem) -> Any:
-    """Run the block, spawn its parent, and answer the child that the parent spawned."""
+    """Run the block, spawn its parent, and return the child that the parent spawned."""
     presupposed = (Actor, OneForOneStrategy, WorkerActor)
     names: dict[str, Any] = {cls.__name__: cls for cls in presupposed}
     await run_awaiting(CODE, names)

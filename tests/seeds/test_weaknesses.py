@@ -32,7 +32,7 @@ def names_in(path: Path) -> set[str]:
 
 
 @pytest.fixture(scope="module")
-def found() -> dict[str, set[str]]:
+def tests_by_file() -> dict[str, set[str]]:
     """List the tests of all modules."""
     return {
         path.relative_to(_TESTS).as_posix(): names_in(path)
@@ -46,15 +46,15 @@ def test_each_weakness_has_a_row_with_a_test() -> None:
 
 @pytest.mark.parametrize(("weakness", "name"), NAMED)
 def test_each_test_of_the_table_exists(
-    weakness: str, name: str, found: dict[str, set[str]]
+    weakness: str, name: str, tests_by_file: dict[str, set[str]]
 ) -> None:
     module, _, function = name.rpartition("::")
-    places = [path for path, names in found.items() if function in names]
-    assert any(path.endswith(module) for path in places), f"{weakness}: {name} is not there"
+    paths = [path for path, names in tests_by_file.items() if function in names]
+    assert any(path.endswith(module) for path in paths), f"{weakness}: {name} is not there"
 
 
-def test_each_numbered_test_is_in_the_table(found: dict[str, set[str]]) -> None:
-    here = {name for names in found.values() for name in names}
-    prefixes = tuple(f"test_{each[0].lower()}{int(each[1:]):02}_" for each in WANTED)
+def test_each_numbered_test_is_in_the_table(tests_by_file: dict[str, set[str]]) -> None:
+    here = {name for names in tests_by_file.values() for name in names}
+    prefixes = tuple(f"test_{weakness[0].lower()}{int(weakness[1:]):02}_" for weakness in WANTED)
     numbered = {name for name in here if name.startswith(prefixes)}
     assert numbered <= {name for _, name in NAMED}

@@ -13,12 +13,12 @@ if TYPE_CHECKING:
 
 
 def virtual(program: Program[Any, Any]) -> Exit[Any, Any]:
-    """Run it where no operation has a meaning, sleeps neither."""
+    """Run a program without any operations, not even sleeps."""
     return run_free(program.exit(), {})
 
 
 def stepping(program: Program[Any, Any]) -> Exit[Any, Any]:
-    """Run it by hand: of its sleeps the one that is over first is answered, at once."""
+    """Run a program step by step, and always answer the sleep that ends first, without waiting."""
     stepped = step(program)
     now = 0.0
     due: dict[Request, float] = {}
@@ -29,7 +29,7 @@ def stepping(program: Program[Any, Any]) -> Exit[Any, Any]:
             if isinstance(request.operation, Sleep)
         }
         assert due, f"it waits for ever: {stepped!r}"
-        following = min(due, key=lambda request: due[request])
-        now = due[following]
-        following.answer()
+        earliest = min(due, key=lambda request: due[request])
+        now = due[earliest]
+        earliest.answer()
     return stepped.outcome

@@ -57,11 +57,21 @@ def promises() -> dict[str, dict[str, set[str]]]:
     """Read from the guide what may happen, by the fault and the way of sending."""
     section = GUIDE.read_text(encoding="utf-8").partition("\n## Guarantees\n")[2]
     lines = re.findall(r"(?:^\|.*\n)+", section, re.MULTILINE)[0].splitlines()
-    head, _, *rows = ([cell.strip(" *") for cell in line.split("|")[1:-1]] for line in lines)
-    return {
-        fault: {way: set(cell.split(", ")) for way, cell in zip(head[1:], cells, strict=True)}
-        for fault, *cells in rows
-    }
+    head, _, *rows = (_cells(line) for line in lines)
+    ways = head[1:]
+    table: dict[str, dict[str, set[str]]] = {}
+    for fault, *cells in rows:
+        table[fault] = {way: set(cell.split(", ")) for way, cell in zip(ways, cells, strict=True)}
+    return table
+
+
+def _cells(row: str) -> list[str]:
+    return [cell.strip(" *") for cell in row.split("|")[1:-1]]
+
+
+def _is_stored(way: str) -> bool:
+    """Tell whether the server stores the messages that are sent in this way."""
+    return way.startswith(("group", "mailbox"))
 
 
 class Fault(NamedTuple):
@@ -73,6 +83,27 @@ class Fault(NamedTuple):
     slots: frozenset[int] = EVERYBODY
 
 
+class Span(NamedTuple):
+    """A period of time."""
+
+    began: float
+    ended: float
+
+
+class Delay(NamedTuple):
+    """A period in which the event loop of a process was late."""
+
+    span: Span
+    pid: int
+
+
+class Handling(NamedTuple):
+    """When a handler got a message, and which id the message had."""
+
+    time: float
+    message_id: str
+
+
 @dataclass
 class Trace:
     """What has happened to one message."""
@@ -81,7 +112,7 @@ class Trace:
     sent: float
     accepted: float = inf
     reply: Any = None
-    handled: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])  # with its id
+    handled: list[Handling] = field(default_factory=list[Handling])
     failed: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])
 
     @property
@@ -116,17 +147,18 @@ class History:
         self.streams: dict[tuple[int, str, str], list[Trace]] = defaultdict(list)
         self.waits: list[tuple[float, int, str]] = []  # handlers that are held, with their way
         self.mailbox_holder = 0
-        self._delays: list[tuple[float, float, int]] = []
+        self._delays: list[Delay] = []
         self._instances: dict[str, list[tuple[float, str]]] = defaultdict(list)
-        self._path, self._read = path, 0
+        self._path = path
+        self._bytes_read = 0
 
     def read(self) -> None:
-        """Take in the new events."""
+        """Read the events that the workers have written since the last call."""
         with self._path.open("rb") as file:
-            file.seek(self._read)
+            file.seek(self._bytes_read)
             *lines, _ = file.read().split(b"\n")
         for line in lines:
-            self._read += len(line) + 1
+            self._bytes_read += len(line) + 1
             # A kill can cut a write at the end of a page. The next line follows without a break.
             self._take(*json.loads(line[line.rindex(b"\t") :]))
 
@@ -135,7 +167,7 @@ class History:
             case "up":
                 self.slots[pid] = detail
             case "late":
-                self._delays.append((detail, time, pid))
+                self._delays.append(Delay(Span(detail, time), pid))
             case "waits":
                 self.waits.append((time, pid, self.traces[name].way))
             case "instance":
@@ -145,11 +177,12 @@ class History:
                 self.traces[name] = Trace(name, time)
                 self.streams[pid, way, key.partition(".")[0]].append(self.traces[name])
             case "accepted":
-                self.traces[name].accepted, self.traces[name].reply = time, detail
+                self.traces[name].accepted = time
+                self.traces[name].reply = detail
             case "failed":
                 self.traces[name].failed.append((time, detail))
             case _:
-                self.traces[name].handled.append((time, detail))
+                self.traces[name].handled.append(Handling(time, detail))
                 if "mailbox" in name:
                     self.mailbox_holder = pid
 
@@ -166,7 +199,7 @@ class History:
                 for word, earliest, latest in self._harms_of(trace, later.setdefault(key, inf)):
                     yield Harm(word, way, earliest, latest, slots, trace)
                 if trace.is_through and trace.handled:
-                    later[key] = min(later[key], trace.handled[0][0])
+                    later[key] = min(later[key], trace.handled[0].time)
         for actor, uses in self._instances.items():
             replaced: set[str] = set()
             for (last, before), (time, instance) in pairwise(sorted(uses)):
@@ -178,42 +211,54 @@ class History:
     def _harms_of(self, trace: Trace, later: float) -> Iterator[tuple[str, float, float]]:
         for time, error in trace.failed:
             yield "error" if error.startswith(ERRORS) else "unknown error", time, time
-        for time, id_ in trace.handled[1:]:
-            yield "repeated" if id_ == trace.handled[0][1] else "another id", time, time
+        for repetition in trace.handled[1:]:
+            has_same_id = repetition.message_id == trace.handled[0].message_id
+            yield "repeated" if has_same_id else "another id", repetition.time, repetition.time
         if trace.accepted == inf:
             return
         name = trace.reply[0] if trace.way == "persistent" else trace.reply
         if name != trace.name and trace.way.endswith(("ask", "persistent")):
             yield "wrong reply", trace.sent, trace.accepted
-        if trace.handled and later < trace.handled[0][0]:
-            yield "reordered", trace.sent, trace.handled[0][0]
-        if not trace.is_through and (proved := self._proved(trace.accepted)) < inf:
+        if trace.handled and later < trace.handled[0].time:
+            yield "reordered", trace.sent, trace.handled[0].time
+        if trace.is_through:
+            return
+        proved = self._proved(trace.accepted)
+        if proved < inf:
             # A stored message can only be lost with the write that has stored it.
-            is_stored = trace.way.startswith(("group", "mailbox"))
-            yield "lost", trace.sent, trace.accepted if is_stored else proved
+            yield "lost", trace.sent, trace.accepted if _is_stored(trace.way) else proved
 
     # ------------------------------------------------------------ what is allowed
 
     def long_outages(self) -> Iterator[Fault]:
         """Find where short outages and delays add up to more than a short outage."""
         for slot in EVERYBODY:
-            spans = [each[1:3] for each in self.faults if each.row == SHORT and slot in each.slots]
-            spans += [each[:2] for each in self._delays if self.slots.get(each[2]) == slot]
-            merged: list[tuple[float, float]] = []
-            for began, ended in sorted(spans):
-                if merged and began <= merged[-1][1]:
-                    merged[-1] = merged[-1][0], max(ended, merged[-1][1])
-                else:
-                    merged.append((began, ended))
-            for index, (first, ended) in enumerate(merged):
+            outages = self._short_outages(slot)
+            for index, first in enumerate(outages):
                 # After a proof, the server has heard of the process again.
-                until, total = min(first + SESSION_TIMEOUT, self._proved(ended)), 0.0
-                for start, end in merged[index:]:
-                    if start >= until:
+                until = min(first.began + SESSION_TIMEOUT, self._proved(first.ended))
+                total = 0.0
+                for outage in outages[index:]:
+                    if outage.began >= until:
                         break
-                    if (total := total + end - start) > SURELY_SHORT:
-                        yield Fault(LONG, start, end, frozenset({slot}))
+                    total += outage.ended - outage.began
+                    if total > SURELY_SHORT:
+                        yield Fault(LONG, outage.began, outage.ended, frozenset({slot}))
                         break
+
+    def _short_outages(self, slot: int) -> list[Span]:
+        """List the short outages and the delays of a slot in order; merge those that overlap."""
+        faults = [fault for fault in self.faults if fault.row == SHORT and slot in fault.slots]
+        spans = [Span(fault.began, fault.ended) for fault in faults]
+        spans += [delay.span for delay in self._delays if self.slots.get(delay.pid) == slot]
+        merged: list[Span] = []
+        for span in sorted(spans):
+            if merged and span.began <= merged[-1].ended:
+                previous = merged.pop()
+                merged.append(Span(previous.began, max(span.ended, previous.ended)))
+            else:
+                merged.append(span)
+        return merged
 
     def _proved(self, time: float) -> float:
         """Return the end of the first proof that has begun after a time."""
@@ -221,11 +266,12 @@ class History:
 
     def broken_promises(self) -> list[Harm]:
         table = promises()
-        faults = [(each, self._proved(each.ended)) for each in [*self.faults, *self.long_outages()]]
+        faults = [*self.faults, *self.long_outages()]
+        proved_at = {fault: self._proved(fault.ended) for fault in faults}
 
-        def is_allowed(harm: Harm, fault: Fault, over: float) -> bool:
-            is_stored = harm.way.startswith(("group", "mailbox"))
-            until = fault.ended if harm.word == "lost" and is_stored else over
+        def is_allowed(harm: Harm, fault: Fault) -> bool:
+            is_lost_write = harm.word == "lost" and _is_stored(harm.way)
+            until = fault.ended if is_lost_write else proved_at[fault]
             return (
                 harm.word in table[fault.row][COLUMNS[harm.way]]
                 and not harm.slots.isdisjoint(fault.slots)
@@ -233,4 +279,6 @@ class History:
                 and harm.earliest <= until
             )
 
-        return [harm for harm in self.harms() if not any(is_allowed(harm, *f) for f in faults)]
+        return [
+            harm for harm in self.harms() if not any(is_allowed(harm, fault) for fault in faults)
+        ]

@@ -43,7 +43,7 @@ LATE: Final = 0.01
 
 
 @dataclass(frozen=True)
-class Letter(Message[str]):
+class Numbered(Message[str]):
     """The reply is its name. Those of one sender, way and key are numbered in order."""
 
     sender: int
@@ -64,11 +64,11 @@ class Deposit(Message[tuple[str, int]]):
 
 
 class NotDelivered(Exception):
-    """A tell has returned, and is a dead letter of its sender."""
+    """A tell has returned, and is a dead message of its sender."""
 
 
-work: Final = topic("work", Letter, key=lambda letter: letter.key, partitions=SLOTS)
-news: Final = [topic(f"news-{slot}", Letter) for slot in range(SLOTS)]
+work: Final = topic("work", Numbered, key=lambda message: message.key, partitions=SLOTS)
+news: Final = [topic(f"news-{slot}", Numbered) for slot in range(SLOTS)]
 
 _KEYS: Final = {work.partition_of(str(key)): str(key) for key in range(100)}.values()
 STREAMS: Final = [
@@ -93,33 +93,33 @@ def _is_held() -> bool:
     return Path(f"hold-{os.getpid()}").exists()
 
 
-class Reader(Actor[Letter]):
-    def __init__(self, *subscriptions: Subscription[Letter]) -> None:
+class Reader(Actor[Numbered]):
+    def __init__(self, *subscriptions: Subscription[Numbered]) -> None:
         self._subscriptions = subscriptions
 
-    def subscriptions(self) -> list[Subscription[Letter]]:
+    def subscriptions(self) -> list[Subscription[Numbered]]:
         return list(self._subscriptions)
 
     @handler
-    async def read(self, letter: Letter) -> str:
-        if letter.way.startswith(("group", "mailbox")) and _is_held():
-            note("waits", letter.name)
+    async def read(self, message: Numbered) -> str:
+        if message.way.startswith(("group", "mailbox")) and _is_held():
+            note("waits", message.name)
             while _is_held():  # noqa: ASYNC110
                 await asyncio.sleep(TICK)
         await asyncio.sleep(0.002)
-        note("handled", letter.name, self.context.message.id)
-        return letter.name
+        note("handled", message.name, self.context.message.id)
+        return message.name
 
 
-class Visitor(Actor[Letter]):
+class Visitor(Actor[Numbered]):
     def __init__(self) -> None:
         self._instance = uuid4().hex
 
     @handler
-    def read(self, letter: Letter) -> str:
-        note("handled", letter.name, self.context.message.id)
+    def read(self, message: Numbered) -> str:
+        note("handled", message.name, self.context.message.id)
         note("instance", self.context.self_ref.name, self._instance)
-        return letter.name
+        return message.name
 
 
 class Account(Actor[Deposit], persistent="account"):
@@ -144,26 +144,30 @@ async def deposit(system: ActorSystem, name: str) -> tuple[str, int]:
     return reply
 
 
-async def _send(send: Callable[[Letter], Awaitable[object]], letter: Letter) -> None:
-    note("sent", letter.name)
+async def _send(send: Callable[[Numbered], Awaitable[object]], message: Numbered) -> None:
+    note("sent", message.name)
     while True:
         try:
-            note("accepted", letter.name, await send(letter))
+            note("accepted", message.name, await send(message))
         except Exception as error:
-            note("failed", letter.name, f"{type(error).__name__}: {error}")
-            if letter.way == "persistent":
+            note("failed", message.name, f"{type(error).__name__}: {error}")
+            if message.way == "persistent":
                 await asyncio.sleep(0.1)
                 continue
         return
 
 
-async def _keep_sending(send: Callable[[Letter], Awaitable[object]], way: str, key: str) -> None:
+async def _keep_sending(send: Callable[[Numbered], Awaitable[object]], way: str, key: str) -> None:
     """The key "new" is another actor every second, for whose claim the processes compete."""
-    keys = (f"new.{monotonic():.0f}" if key == "new" else key for _ in count())
-    letters = (Letter(os.getpid(), way, each, number) for number, each in enumerate(keys))
+    numbers = count()
+
+    def next_message() -> Numbered:
+        current_key = f"new.{monotonic():.0f}" if key == "new" else key
+        return Numbered(os.getpid(), way, current_key, next(numbers))
+
     while True:
         at_once = random.choice([1, 1, 3])
-        await asyncio.gather(*(_send(send, next(letters)) for _ in range(at_once)))
+        await asyncio.gather(*(_send(send, next_message()) for _ in range(at_once)))
         # Less on a busy machine, where the handlers would fall further and further behind.
         await asyncio.sleep(random.uniform(0.1, 0.3) + min(1, 20 * fmean(_delays)))
 
@@ -179,40 +183,41 @@ async def _note_delays() -> None:
 
 async def live(url: str, slot: int) -> None:
     logging.basicConfig(filename="log", format=_LOG, force=True)
-    loop, ends, following = asyncio.get_running_loop(), asyncio.Event(), (slot + 1) % SLOTS
-    loop.add_signal_handler(signal.SIGTERM, ends.set)
+    next_slot = (slot + 1) % SLOTS
+    terminated = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
     delays = asyncio.create_task(_note_delays())
     broker = RedisBroker(url, session_timeout=SESSION_TIMEOUT)
     async with (
         ActorSystem("all", broker=broker, store="store.db") as shared,
-        ActorSystem(f"slot-{slot}", broker=broker) as own,
+        ActorSystem(f"slot-{slot}", broker=broker) as private,
     ):
         VirtualActorRegistry(shared, RedisRegistryStore(), actors=[Visitor, Account])
         stored = await shared.spawn(Reader, mailbox=RedisMailbox(broker, "box", lease=LEASE))
         await shared.spawn(partial(Reader, Subscription(work, group="all", lease=LEASE)))
-        await own.spawn(partial(Reader, Subscription(news[slot])), "reader")
-        other: ActorRef[Letter] = ActorRef.at(f"{url}/slot-{following}/reader")
+        await private.spawn(partial(Reader, Subscription(news[slot])), "reader")
+        other: ActorRef[Numbered] = ActorRef.at(f"{url}/slot-{next_slot}/reader")
 
-        async def tell(system: ActorSystem, ref: ActorRef[Letter], letter: Letter) -> None:
-            await system.tell(ref, letter)
+        async def tell(system: ActorSystem, ref: ActorRef[Numbered], message: Numbered) -> None:
+            await system.tell(ref, message)
             for dead in system.dead_letters:
-                if dead.message is letter:
+                if dead.message is message:
                     raise NotDelivered(dead.reason)
 
-        ways: dict[str, Callable[[Letter], Awaitable[Any]]] = {
-            "ask": partial(own.ask, other),
-            "tell": partial(tell, own, other),
+        ways: dict[str, Callable[[Numbered], Awaitable[Any]]] = {
+            "ask": partial(private.ask, other),
+            "tell": partial(tell, private, other),
             "mailbox ask": stored.ask,
             "mailbox tell": partial(tell, shared, stored),
-            "topic": partial(own.publish, news[following]),
+            "topic": partial(private.publish, news[next_slot]),
             "group": partial(shared.publish, work),
-            "virtual ask": lambda letter: shared.ask(virtual(Visitor, letter.key), letter),
-            "virtual tell": lambda letter: tell(shared, virtual(Visitor, letter.key), letter),
-            "persistent": lambda letter: deposit(shared, letter.name),
+            "virtual ask": lambda message: shared.ask(virtual(Visitor, message.key), message),
+            "virtual tell": lambda message: tell(shared, virtual(Visitor, message.key), message),
+            "persistent": lambda message: deposit(shared, message.name),
         }
         note("up", detail=slot)
         senders = [asyncio.create_task(_keep_sending(ways[way], way, key)) for way, key in STREAMS]
-        await ends.wait()
+        await terminated.wait()
         for sender in senders:
             sender.cancel()
     delays.cancel()

@@ -19,7 +19,7 @@ def calls_in(function: Callable[[], object]) -> int:
         nonlocal calls
         calls += 1
 
-    with without_gc():  # what it frees may be called, too
+    with without_gc():  # a collection would add the calls of finalizers
         sys.setprofile(count)
         try:
             function()

@@ -48,7 +48,8 @@ class Shop:
 
 
 async def work(shop: Shop) -> None:
-    faults: list[int] = []  # one is taken for each event; 0 is none
+    # Each event sends the last of these signals to this process. Signal 0 does nothing.
+    faults: list[int] = []
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGUSR1, faults.extend, [signal.SIGKILL, *[0] * 250])
     loop.add_signal_handler(signal.SIGUSR2, faults.extend, [signal.SIGSTOP, *[0] * 250])

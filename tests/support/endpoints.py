@@ -32,11 +32,11 @@ class Endpoint:
         answer: The parts of its answer, one by one; None in place of one waits for `more`.
         status: The status line without the protocol.
         kind: The content type, perhaps with more headers behind it.
-        more: Lets it go on.
+        more: Set it to let the answer continue.
         left: Set when a client has gone before the end of its answer.
-        requests: What it was asked: the head in small letters, and the JSON.
+        requests: What it was asked: the head in lower case, and the JSON.
         url: Where it is.
-        serving: What answers its clients.
+        serving: The tasks that answer its clients.
     """
 
     answer: list[str | bytes | None]
@@ -56,7 +56,7 @@ class Endpoint:
         """Answer one request; the answer ends with the connection."""
         try:
             head = (await reader.readuntil(b"\r\n\r\n")).decode().lower()
-            length = next(x for x in head.splitlines() if x.startswith("content-length:"))
+            length = next(line for line in head.splitlines() if line.startswith("content-length:"))
             body = await reader.readexactly(int(length.partition(":")[2]))
         except asyncio.IncompleteReadError:  # a client that had no time to ask
             writer.close()

@@ -1,7 +1,7 @@
 """Flows drawn at random, and the agents and functions that they are made of.
 
-All functions and agents are of this module, take any value, and answer one that says where it
-came from: so flows that differ answer differently. How a drawn flow ends does not depend on how
+All functions and agents are of this module, take any value, and return one that says where it
+came from: so flows that differ have other results. How a drawn flow ends does not depend on how
 an interpreter lets its parts take turns: who wins a race is certain, and no answer tells one
 failure from another. A flow takes a day at most, of its interpreter's time.
 
@@ -54,7 +54,7 @@ class Refused(Exception):
 
 
 def mark(name: str, value: Any) -> int:
-    """Answer a number that says which function got which value."""
+    """Return a number that says which function got which value."""
     return crc32(f"{name}({told(value)})".encode())
 
 
@@ -122,7 +122,9 @@ def counting(given: Any) -> tuple[Continue[int] | Done[int], int]:
     """End the third round."""
     _, count = given
     next_value = mark("counting", given)
-    return (Done(next_value) if count == 2 else Continue(next_value)), count + 1
+    if count == 2:
+        return Done(next_value), count + 1
+    return Continue(next_value), count + 1
 
 
 def onward(value: Any) -> AnyFlow:
@@ -212,9 +214,10 @@ class Recipe:
         if self._depth >= _DEPTH or self.below(3) == 0:
             return self.leaf()
         self._depth += 1
-        made = NODES[self.below(len(NODES))](self)
+        make_node = NODES[self.below(len(NODES))]
+        flow = make_node(self)
         self._depth -= 1
-        return made
+        return flow
 
     def leaf(self) -> AnyFlow:
         """Make a flow without parts."""
@@ -232,10 +235,11 @@ class Recipe:
 
     def limited(self) -> AnyFlow:
         """Make a flow in which few agents may work at once."""
-        outside, self._limited = self._limited, True
-        made = self.flow()
-        self._limited = outside
-        return made.concurrency(1 + self.below(3))
+        was_limited = self._limited
+        self._limited = True
+        flow = self.flow()
+        self._limited = was_limited
+        return flow.concurrency(1 + self.below(3))
 
 
 NODES: Final[tuple[Callable[[Recipe], AnyFlow], ...]] = (

@@ -28,16 +28,18 @@ def imported_from_here(code: str, library: str) -> str:
 def run(code: str, library: str) -> dict[str, Any]:
     """Run *code* as a script, with `effactor` in place of *library*."""
     module = ModuleType("__main__")
-    main, sys.modules["__main__"] = sys.modules["__main__"], module
+    compiled = compile(imported_from_here(code, library), f"<{library}>", "exec")
+    main = sys.modules["__main__"]
+    sys.modules["__main__"] = module
     try:
-        exec(compile(imported_from_here(code, library), f"<{library}>", "exec"), vars(module))  # noqa: S102 - code of this folder
+        exec(compiled, vars(module))  # noqa: S102 - code of this folder
     finally:
         sys.modules["__main__"] = main
     return vars(module)
 
 
 async def run_awaiting(code: str, names: dict[str, Any]) -> dict[str, Any]:
-    """Run *code*, which may await at its top level, with *names*; answer all names."""
+    """Run *code*, which may await at its top level, with *names*; return all names."""
     compiled = compile(code, "<foreign>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     running = eval(compiled, names)  # noqa: S307 - code of this folder
     if inspect.iscoroutine(running):

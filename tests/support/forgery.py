@@ -41,15 +41,17 @@ def _containers(data: Any) -> Iterator[Any]:
     """Yield the lists and dicts in JSON data that are not empty."""
     if data and class_of(data) in {list, dict}:
         yield data
-        for each in data.values() if class_of(data) is dict else data:
-            yield from _containers(each)
+        children = data.values() if class_of(data) is dict else data
+        for child in children:
+            yield from _containers(child)
 
 
 def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.SearchStrategy[str]:
     """Change genuine texts in a few places, using each other's parts and keys, and these."""
     trees = [json.loads(text) for text in genuine]
-    containers = [each for tree in trees for each in _containers(tree)]
-    genuine_keys = sorted({key for each in containers if class_of(each) is dict for key in each})
+    containers = [container for tree in trees for container in _containers(tree)]
+    dicts = [container for container in containers if class_of(container) is dict]
+    genuine_keys = sorted({key for mapping in dicts for key in mapping})
     any_key = st.sampled_from(genuine_keys) | st.sampled_from(keys)
     any_part = st.sampled_from(parts) | st.sampled_from(containers) | st.sampled_from(_ATOMS)
 
@@ -57,16 +59,16 @@ def forgeries(genuine: list[str], parts: list[object], keys: list[str]) -> st.Se
     def forged(draw: st.DrawFn) -> str:
         root = [copy.deepcopy(draw(st.sampled_from(trees)))]
         for _ in range(draw(st.integers(1, 3))):
-            places = list(_containers(root))
-            container = places[draw(st.integers(0, len(places) - 1))]
-            place = draw(st.sampled_from(list(_keys_of(container))))
+            candidates = list(_containers(root))
+            container = candidates[draw(st.integers(0, len(candidates) - 1))]
+            key = draw(st.sampled_from(list(_keys_of(container))))
             change = draw(st.sampled_from(["replace", "wrap", "rename", "add"]))
             if change == "wrap":
-                container[place] = {draw(any_key): container[place]}
+                container[key] = {draw(any_key): container[key]}
             elif change == "replace" or class_of(container) is list:
-                container[place] = copy.deepcopy(draw(any_part))
+                container[key] = copy.deepcopy(draw(any_part))
             elif change == "rename":
-                container[draw(any_key)] = container.pop(place)
+                container[draw(any_key)] = container.pop(key)
             else:
                 container[draw(any_key)] = copy.deepcopy(draw(any_part))
         return json.dumps(root[0])

@@ -133,21 +133,24 @@ def used_postgres(url: str) -> None:
 
     async def in_the_child() -> None:
         await deposit(store)
-        print("shared" if await backend() == parents else "own", flush=True)
+        print("shared" if await backend() == backend_of_parent else "own", flush=True)
         await store.close()
 
     store = Postgres("test", url)
     loop = asyncio.new_event_loop()
-    parents = loop.run_until_complete(backend())
+    backend_of_parent = loop.run_until_complete(backend())
     if not os.fork():
         asyncio.run(in_the_child())
         gc.collect()
         sys.exit()
     os.wait()
-    print("kept" if loop.run_until_complete(backend()) == parents else "lost", flush=True)
+    is_kept = loop.run_until_complete(backend()) == backend_of_parent
+    print("kept" if is_kept else "lost", flush=True)
     loop.run_until_complete(store.close())
     loop.close()
 
 
 if __name__ == "__main__":
-    globals()[sys.argv[1]](sys.argv[2])
+    scenario_name, store_address = sys.argv[1:]
+    scenario = globals()[scenario_name]
+    scenario(store_address)

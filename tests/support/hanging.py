@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from types import FrameType
 
-PATIENCE = 10.0
+SILENCE_TIMEOUT = 10.0
 """Seconds without any event after which a loop hangs."""
 
-WORK = 30.0
-"""Seconds of processor time after which it does, too: a timer repeats, and nobody ends it."""
+CPU_TIMEOUT = 30.0
+"""Seconds of processor time after which a loop hangs, for example with a timer that never ends."""
 
 
 class Selector(selectors.DefaultSelector):
@@ -24,30 +24,31 @@ class Selector(selectors.DefaultSelector):
 
     def __init__(self) -> None:
         super().__init__()
-        self._began = self._last = process_time()
+        self._began = process_time()
+        self._last = self._began
 
     def select(self, timeout: float | None = None) -> Any:
         now = process_time()
         if now - self._last > 1:  # the loop did not run meanwhile, as between two notebooks
             self._began = now
         self._last = now
-        if now - self._began > WORK:
-            self._began = now  # for the loop's end, which is some work, too
-            raise hangs(f"the event loop has worked for {WORK:g} s")
-        if timeout is not None and timeout <= PATIENCE:
+        if now - self._began > CPU_TIMEOUT:
+            self._began = now  # so that the shutdown of the loop does not raise again
+            raise hangs(f"the event loop has worked for {CPU_TIMEOUT:g} s")
+        if timeout is not None and timeout <= SILENCE_TIMEOUT:
             return super().select(timeout)
-        events = super().select(PATIENCE)
+        events = super().select(SILENCE_TIMEOUT)
         if not events:
-            raise hangs(f"nothing has happened for {PATIENCE:g} s")
+            raise hangs(f"nothing has happened for {SILENCE_TIMEOUT:g} s")
         return events
 
 
 def hangs(why: str) -> TimeoutError:
     """Make the error, with the stack of each coroutine that waits: of tasks and of handlers."""
     gc.collect()
-    waiting = [one for one in gc.get_objects() if is_suspended(one)]
-    awaited = {id(one.cr_await) for one in waiting}
-    stacks = [stack(one) for one in waiting if id(one) not in awaited]
+    waiting = [thing for thing in gc.get_objects() if is_suspended(thing)]
+    awaited = {id(coroutine.cr_await) for coroutine in waiting}
+    stacks = [stack(coroutine) for coroutine in waiting if id(coroutine) not in awaited]
     return TimeoutError("\n".join([f"{why}: the test hangs. What waits:", *stacks]))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
@@ -96,6 +97,16 @@ def histories(
     return history
 
 
+@dataclass
+class _OpenOperation:
+    """An operation that a client has invoked, and that has not ended."""
+
+    number: int
+    operation: object
+    has_taken_effect: bool = False
+    result: object = None
+
+
 @st.composite
 def true_histories(
     draw: st.DrawFn,
@@ -107,32 +118,37 @@ def true_histories(
     """Draw a history of an object that works: each operation takes effect in between."""
     history = History()
     state = model.initial
-    busy: dict[int, list[Any]] = {}
+    busy: dict[int, _OpenOperation] = {}
     for client in draw(st.lists(st.integers(0, clients - 1), max_size=3 * most)):
-        if client not in busy:
+        current = busy.get(client)
+        if current is None:
             if len(history) < most:
-                operation = draw(draw(st.sampled_from(operations))[0])
-                busy[client] = [history.invoke(operation, client=f"c{client}"), operation]
-        elif len(busy[client]) == 2:
-            for outcome in model.outcomes(state, busy[client][1]):
-                state, answer = outcome
-                busy[client].append(getattr(answer, "value", answer))
+                strategy, _ = draw(st.sampled_from(operations))
+                operation = draw(strategy)
+                number = history.invoke(operation, client=f"c{client}")
+                busy[client] = _OpenOperation(number, operation)
+        elif not current.has_taken_effect:
+            # These models have at most one outcome. Without one, the operation is blocked.
+            for next_state, answer in model.outcomes(state, current.operation):
+                state = next_state
+                current.result = getattr(answer, "value", answer)
+                current.has_taken_effect = True
         elif draw(st.integers(0, 4)):
-            history.ok(busy[client][0], busy[client][2])
+            history.ok(current.number, current.result)
             del busy[client]
         else:
-            history.info(busy[client][0])
+            history.info(current.number)
             del busy[client]
     return history
 
 
 def orders(operations: Sequence[RecordedOperation]) -> Iterator[tuple[RecordedOperation, ...]]:
     """Make every order that real time allows, with any of the unknown left out."""
-    if not any(o.outcome == "ok" for o in operations):
+    if not any(operation.outcome == "ok" for operation in operations):
         yield ()
     for first in operations:
-        rest = [o for o in operations if o is not first]
-        if first.outcome != "fail" and all(keeps_time((first, o)) for o in rest):
+        rest = [other for other in operations if other is not first]
+        if first.outcome != "fail" and all(keeps_time((first, other)) for other in rest):
             for order in orders(rest):
                 yield (first, *order)
 

@@ -22,6 +22,7 @@ from effactor import ActorRef, ActorSystem
 from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
 from effactor_interpreters.hosts.engine_interface import Hosts
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.simulation.world.outside import LoopPipe
 
 Body = Callable[[ActorSystem], Coroutine[Any, Any, None]]
 Run = Callable[[Body], None]
@@ -63,7 +64,7 @@ async def _alone(system: ActorSystem, body: Body) -> None:
 
 @pytest.fixture(
     scope="module",
-    params=[pytest.param(e, marks=MARKS.get(e, [])) for e in SELECTED],
+    params=[pytest.param(name, marks=MARKS.get(name, [])) for name in SELECTED],
 )
 def engine(request: pytest.FixtureRequest) -> Iterator[Run]:
     """A function that runs a test on one engine."""
@@ -98,8 +99,11 @@ async def killer(
     system: ActorSystem, ref: ActorRef[Any], pid: Awaitable[Any]
 ) -> Callable[[], None]:
     """Return a function that kills the host of an actor, without telling its home."""
-    process, pipe = await pid, link_of(system, ref.path).pipe
-    return pipe.kill if hasattr(pipe, "classes") else lambda: os.kill(process, signal.SIGKILL)
+    process = await pid
+    pipe = link_of(system, ref.path).pipe
+    if isinstance(pipe, LoopPipe):  # a simulated host has no process of its own
+        return pipe.kill
+    return lambda: os.kill(process, signal.SIGKILL)
 
 
 async def until(condition: Callable[[], object]) -> None:

@@ -32,7 +32,7 @@ PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one t
 
 _JAVA: Final = (
     *("java", "-cp", f"{JARS}/*", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData"),
-    "-XX:TieredStopAtLevel=1",  # the optimising compiler costs more than it saves in a short life
+    "-XX:TieredStopAtLevel=1",  # the optimizing compiler costs more than it saves in a short life
     "-Djava.net.preferIPv4Stack=true",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info",  # says that it has started
@@ -81,19 +81,20 @@ class KafkaNode(KafkaAddress):
             raise FileNotFoundError(f"Kafka's jars are not in {JARS}: run `make kafka`")
         with ExitStack() as stack:
             free = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
-            plain, sasl, controller = (f"127.0.0.1:{each.getsockname()[1]}" for each in free)
+            plain, sasl, controller = (f"127.0.0.1:{held.getsockname()[1]}" for held in free)
         super().__init__(plain)
         self.sasl_address: Final = sasl
         self.log: Final = folder / "kafka.log"
         self.is_up = False
         self._file = folder / "kafka.properties"
-        own = {
+        addresses = {
             "listeners": f"PLAIN://{plain},SASL://{sasl},CONTROLLER://{controller}",
             "controller.quorum.voters": f"1@{controller}",
             "log.dirs": folder / "data",
         }
-        all_ = {**_SETTINGS, **own, **(settings or {})}
-        self._file.write_text("".join(f"{k}={v}\n" for k, v in all_.items()), encoding="utf-8")
+        properties = {**_SETTINGS, **addresses, **(settings or {})}
+        lines = [f"{name}={value}\n" for name, value in properties.items()]
+        self._file.write_text("".join(lines), encoding="utf-8")
         formatting = ("kafka.tools.StorageTool", "format", "-t", "effactor-tests-cluster")
         subprocess.run([*_JAVA, *formatting, "-c", self._file], check=True, stdout=subprocess.PIPE)
         self.start()
@@ -111,11 +112,14 @@ class KafkaNode(KafkaAddress):
             start_new_session=True,
         )
         self.is_up = True
-        end = monotonic() + 120
-        while "Kafka Server started" not in (said := self.log.read_text(encoding="utf-8")):
-            if self.process.poll() is not None or monotonic() > end:
+        deadline = monotonic() + 120
+        while True:
+            output = self.log.read_text(encoding="utf-8")
+            if "Kafka Server started" in output:
+                return
+            if self.process.poll() is not None or monotonic() > deadline:
                 self.stop()
-                raise RuntimeError(f"Kafka has not started:\n{said}")
+                raise RuntimeError(f"Kafka has not started:\n{output}")
             sleep(0.05)
 
     def stop(self) -> None:

@@ -57,10 +57,12 @@ async def main(url: str, kind: str, life: str) -> None:
         VirtualActorRegistry(system, RedisRegistryStore())
         if kind == "mailbox":
             worker = await system.spawn(Worker, mailbox=RedisMailbox(broker, "numbers"))
-            for number in (1, 2, 3) if life == "first" else ():
-                await worker.tell(number)
+            if life == "first":
+                for number in (1, 2, 3):
+                    await worker.tell(number)
         else:
-            await system.spawn({"group": Member, "topic": Subscriber}.get(kind, Worker), "worker")
+            actor_class = {"group": Member, "topic": Subscriber}.get(kind, Worker)
+            await system.spawn(actor_class, "worker")
             await broker.start()  # until the server knows its subscription
         print("ready", flush=True)  # noqa: T201
         await system.serve()
@@ -68,4 +70,7 @@ async def main(url: str, kind: str, life: str) -> None:
 
 if __name__ == "__main__":
     url, kind, life = sys.argv[1:]
-    asyncio.run(sender(url, kind) if life == "sender" else main(url, kind, life))
+    if life == "sender":
+        asyncio.run(sender(url, kind))
+    else:
+        asyncio.run(main(url, kind, life))

@@ -109,10 +109,14 @@ async def outsider(*programs: Any, path: Any = "shop.db") -> AsyncGenerator[Dura
 
 async def life(body: Program[Any, Any, Any], seconds: float | None = None, **more: Any) -> Any:
     """Run *body* as the run "r" to its end, or shut down after some seconds."""
-    async with process(main := as_main(body), **more) as durable:
+    main = as_main(body)
+    async with process(main, **more) as durable:
         running = asyncio.ensure_future(durable.run(main(), id="r"))
         await asyncio.wait([running], timeout=seconds)
-        return SUSPENDED if running.cancel() else running.result()
+        if running.done():
+            return running.result()
+        running.cancel()
+        return SUSPENDED
 
 
 def journal_of(durable: Durable) -> Journal:
@@ -129,7 +133,12 @@ async def events_of(durable: Durable, run: str = "r") -> list[JournalEvent]:
 async def until(is_true: Callable[[], Any]) -> None:
     """Wait for a condition, which may be async."""
     async with asyncio.timeout(100):
-        while not (await answer if inspect.isawaitable(answer := is_true()) else answer):  # noqa: ASYNC110
+        while True:
+            answer = is_true()
+            if inspect.isawaitable(answer):
+                answer = await answer
+            if answer:
+                return
             await asyncio.sleep(0.05)
 
 
@@ -156,7 +165,8 @@ class Engine:
         """Wait until the run waits for *what*."""
 
         async def is_waiting() -> bool:
-            return any(what in each for each in (await durable.status(self.id)).waits)
+            status = await durable.status(self.id)
+            return any(what in wait for wait in status.waits)
 
         await until(is_waiting)
 

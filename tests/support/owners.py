@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 FILE: Final = "shop.db"
 AT_ONCE: Final = 40
 KILLED_ITSELF: Final = 42
-PATIENCE: Final = 60
+TIMEOUT: Final = 60
 
 
 def say(text: object) -> None:
@@ -156,7 +156,7 @@ async def fork() -> None:
 
 
 async def fill_the_disk(steps: int) -> None:
-    """Run until no file can grow, say what each call does then, and go on with more space."""
+    """Run until no file can grow, say what each call does then, and continue with more space."""
 
     async def outcome(call: Awaitable[object]) -> object:
         try:
@@ -198,10 +198,12 @@ def _live(lives: dict[str, Any], folder: str, name: str, arguments: list[Any]) -
 
 def serve(lives: dict[str, Any]) -> None:
     """Be the script of `Owners`; *lives* has what a process can do, by name."""
-    answer: int | None
+    answer: int | None  # the pid of a new process, or an exit code
     for request, *arguments in map(json.loads, sys.stdin):
         if request == "start":
-            answer = os.fork() or _live(lives, *arguments)
+            answer = os.fork()
+            if answer == 0:  # in the child
+                _live(lives, *arguments)
         else:
             pid, status = os.waitpid(arguments[0], os.WNOHANG)
             answer = os.waitstatus_to_exitcode(status) if pid else None
@@ -210,7 +212,7 @@ def serve(lives: dict[str, Any]) -> None:
 
 
 def until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < deadline, "the condition did not come true"
         time.sleep(0.005)
@@ -220,7 +222,8 @@ class Owners:
     """Starts processes in a folder. Closing it kills all that are left."""
 
     def __init__(self, folder: Path, script: str = __file__) -> None:
-        self.folder, self.path = folder, folder / FILE
+        self.folder = folder
+        self.path = folder / FILE
         self._codes: dict[int, int | None] = {}
         self._server = subprocess.Popen(
             [sys.executable, script],

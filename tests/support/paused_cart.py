@@ -24,7 +24,7 @@ class Cart(Actor[str], persistent="paused-cart"):
         if Cart.pauses:
             Cart.pauses = False
             os.kill(os.getpid(), signal.SIGSTOP)
-            print("goes on with", self.items)  # noqa: T201
+            print("continues with", self.items)  # noqa: T201
         return self.items
 
     def save_state(self) -> list[str]:

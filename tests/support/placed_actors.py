@@ -53,7 +53,9 @@ class Counter(Actor[Add | Do | Count | Urgent]):
     envelopes = True
 
     def __init__(self, log: ActorRef[Any] | None = None) -> None:
-        self.total, self.made, self.log = 0, 0, log
+        self.total = 0
+        self.made = 0
+        self.log = log
         self.seen: list[Any] = []
 
     @handler
@@ -76,7 +78,9 @@ class Counter(Actor[Add | Do | Count | Urgent]):
     @handler
     async def do(self, message: Do) -> Any:
         result = message.function(self)
-        return await result if inspect.iscoroutine(result) else result
+        if inspect.iscoroutine(result):
+            return await result
+        return result
 
     @handler
     async def ended(self, message: Terminated) -> None:

@@ -45,11 +45,12 @@ def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Sessi
 
     def run(body: str, *arguments: str, name: str = "test_it") -> pytest.RunResult:
         pytester.makepyfile(**{name: LOST_UPDATE + body})
-        asked = arguments if any("asyncio" in a for a in arguments) else (*arguments, *STRICT)
-        # multiprocessing does not bear to be imported twice.
-        shares = "jobs" in body or any("jobs" in a for a in arguments)
-        method = pytester.runpytest_subprocess if shares else pytester.runpytest
-        return method(*plugin_options(), *asked)
+        if not any("asyncio" in argument for argument in arguments):
+            arguments = (*arguments, *STRICT)
+        # A session with jobs needs a process of its own: multiprocessing cannot be imported twice.
+        if "jobs" in body or any("jobs" in argument for argument in arguments):
+            return pytester.runpytest_subprocess(*plugin_options(), *arguments)
+        return pytester.runpytest(*plugin_options(), *arguments)
 
     return run
 

@@ -41,19 +41,19 @@ _SETTINGS: Final = (
 
 def _programs() -> Path:
     """Find the folder of the server's programs; Debian keeps it out of PATH."""
-    found = shutil.which("initdb") or max(
-        Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=""
-    )
-    if not found:
+    of_debian = Path("/usr/lib/postgresql").glob("*/bin/initdb")
+    initdb = shutil.which("initdb") or max(of_debian, default="")
+    if not initdb:
         raise FileNotFoundError("Postgres is not installed: run `make postgres`")
-    return Path(found).resolve().parent
+    return Path(initdb).resolve().parent
 
 
 class PostgresNode:
     """A server with the superuser `USER`. `new_database` gives the URL of an empty store."""
 
     def __init__(self, folder: Path) -> None:
-        self._programs, self._folder = _programs(), folder
+        self._programs = _programs()
+        self._folder = folder
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port: Final[int] = free.getsockname()[1]
         self.url: Final = self.url_of("postgres")
@@ -61,8 +61,10 @@ class PostgresNode:
         self.is_up = False
         self._open = partial(subprocess.Popen[bytes], cwd=folder, start_new_session=True)
         if os.getuid() == 0:  # Postgres refuses to run as root
-            _, _, user, group, *_ = pwd.getpwnam("nobody")
-            os.chown(folder, int(user), int(group))
+            nobody = pwd.getpwnam("nobody")
+            user = nobody.pw_uid
+            group = nobody.pw_gid
+            os.chown(folder, user, group)
             self._open = partial(self._open, user=user, group=group, extra_groups=[])
         (folder / "password").write_text(PASSWORD, encoding="utf-8")
         (folder / "password").chmod(0o644)
@@ -106,11 +108,14 @@ class PostgresNode:
             start_new_session=True,
         )
         self.is_up = True
-        end = monotonic() + 120
-        while "ready to accept connections" not in (said := self.log.read_text(encoding="utf-8")):
-            if self.process.poll() is not None or monotonic() > end:
+        deadline = monotonic() + 120
+        while True:
+            output = self.log.read_text(encoding="utf-8")
+            if "ready to accept connections" in output:
+                return
+            if self.process.poll() is not None or monotonic() > deadline:
                 self.stop()
-                raise RuntimeError(f"Postgres has not started:\n{said}")
+                raise RuntimeError(f"Postgres has not started:\n{output}")
             sleep(0.02)
 
     def stop(self) -> None:

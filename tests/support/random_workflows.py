@@ -116,11 +116,13 @@ class Outside:
                     given = yield from _run(self, part, given)
             case "gather":
                 branches = [self._caught(part, given) for part in parts]
-                return ",".join((yield from gather(branches, concurrency=node.concurrency)))
+                results = yield from gather(branches, concurrency=node.concurrency)
+                return ",".join(results)
             case "fork":
                 fiber = yield from self._caught(parts[0], given).fork()
                 beside: str = yield from self._caught(parts[1], given)
-                return f"{beside}{(yield from fiber.join())}"
+                forked = yield from fiber.join()
+                return f"{beside}{forked}"
             case "saga":
                 try:
                     return (yield from _run(self, parts[0], given))
@@ -146,7 +148,9 @@ _SECONDS = st.sampled_from([1, 2, 3, 5])
 _LEAVES = ["step", "step", "def step", "retry", "sleep", "expired wait", "log", "raise"]
 
 
-def _trees(leaves: list[str], pairs: list[str], timeouts: st.SearchStrategy[float]) -> Any:
+def _trees(
+    leaves: list[str], pairs: list[str], timeouts: st.SearchStrategy[float]
+) -> st.SearchStrategy[Node]:
     def composed(nodes: st.SearchStrategy[Node]) -> st.SearchStrategy[Node]:
         several = st.lists(nodes, min_size=2, max_size=4).map(tuple)
         limits = st.sampled_from([None, None, 1, 2])
@@ -169,10 +173,7 @@ def _labelled(node: Node, numbers: Iterator[int]) -> Node:
 
 def steady_workflows() -> st.SearchStrategy[Node]:
     """Workflows whose results and effects do not depend on how long anything takes."""
-    trees: st.SearchStrategy[Node] = _trees(
-        [*_LEAVES, "signal"], ["fork", "saga", "ensure"], st.just(NEVER)
-    )
-    return trees
+    return _trees([*_LEAVES, "signal"], ["fork", "saga", "ensure"], st.just(NEVER))
 
 
 def racing_workflows() -> st.SearchStrategy[Node]:
@@ -188,7 +189,8 @@ def racing_workflows() -> st.SearchStrategy[Node]:
             parts = tuple(Node("sequence", parts=pair) for pair in zip(pauses, parts, strict=True))
         return replace(node, seconds=node.seconds + jitter(), parts=parts)
 
-    trees: st.SearchStrategy[Node] = _trees(_LEAVES, ["fork", "saga", "ensure", "race"], _SECONDS)
+    trees = _trees(_LEAVES, ["fork", "saga", "ensure", "race"], _SECONDS)
+    # The jitters are square roots of different primes, so no two sums of them are equal.
     primes = [n for n in range(2, 2000) if all(n % divisor for divisor in range(2, min(n, 45)))]
     return trees.map(lambda tree: untied(tree, iter(primes)))
 
@@ -246,4 +248,4 @@ def _edited_at(node: Node, path: tuple[int, ...], edit: str) -> Node:
 def edits_of(workflow: Node, edits: list[str]) -> st.SearchStrategy[Node]:
     """Apply one of these edits somewhere; one that changes the workflow, if there is one."""
     edited = [_edited_at(workflow, path, edit) for edit in edits for path in _paths(workflow)]
-    return st.sampled_from([each for each in edited if each != workflow])
+    return st.sampled_from([version for version in edited if version != workflow])

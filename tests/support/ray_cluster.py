@@ -28,7 +28,10 @@ if TYPE_CHECKING:
 
 INSIDE: Final = "EFFACTOR_TEST_ISOLATED"  # is set in the namespace
 UNSHARE: Final = ("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc")
-GET_FLAGS, SET_FLAGS, UP = 0x8913, 0x8914, 1  # see netdevice(7)
+# See netdevice(7).
+GET_FLAGS: Final = 0x8913
+SET_FLAGS: Final = 0x8914
+UP: Final = 1
 WHY: Final = "Ray listens on every interface, so it runs only in a network namespace of its own"
 
 
@@ -48,8 +51,10 @@ def isolated(*command: str) -> list[str]:
 
 
 def flags(interface: str, request: int = GET_FLAGS, value: int = 0) -> int:
-    with socket.socket() as any_:
-        answer = fcntl.ioctl(any_, request, struct.pack("16sH22x", interface.encode(), value))
+    """Read or set the flags of a network interface."""
+    argument = struct.pack("16sH22x", interface.encode(), value)
+    with socket.socket() as any_socket:
+        answer = fcntl.ioctl(any_socket, request, argument)
     return int(struct.unpack("16sH22x", answer)[1])
 
 
@@ -57,9 +62,10 @@ def first_process(command: list[str]) -> int:
     """Be process 1 of the namespace: switch loopback on, run *command*, and reap all orphans."""
     flags("lo", SET_FLAGS, flags("lo") | UP)
     child = os.posix_spawnp(command[0], command, {**os.environ, INSIDE: "1"})
-    while (ended := os.wait())[0] != child:
-        pass
-    return os.waitstatus_to_exitcode(ended[1])
+    while True:
+        pid, status = os.wait()
+        if pid == child:
+            return os.waitstatus_to_exitcode(status)
 
 
 def add_node(cluster: Any, **options: object) -> Any:

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    inside = INSIDE in os.environ
-    left_out = {item for item in items if (item.get_closest_marker("ray") is None) == inside}
+    on_ray = {item for item in items if item.get_closest_marker("ray") is not None}
+    left_out = set(items) - on_ray if INSIDE in os.environ else on_ray
     if left_out:
         config.hook.pytest_deselected(items=[item for item in items if item in left_out])
         items[:] = [item for item in items if item not in left_out]
@@ -29,5 +29,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def ray_cluster() -> Iterator[Any]:
     """Ray's `Cluster`: two nodes, to which this process is connected."""
     with pytest.MonkeyPatch.context() as patch, two_nodes(cpus=2) as cluster:
-        patch.setattr(hanging, "PATIENCE", 70.0)  # a host starts in silence, for up to a minute
+        # The start of a host can take a minute, in which the event loop has no events.
+        patch.setattr(hanging, "SILENCE_TIMEOUT", 70.0)
         yield cluster

@@ -86,9 +86,11 @@ class RedisServer:
         )
         assert self.process.stdout is not None
         log: list[str] = []
-        while "Ready to accept connections" not in "".join(log[-1:]):
-            log.append(self.process.stdout.readline())
-            assert log[-1], f"redis-server has ended: {''.join(log)}"
+        line = ""
+        while "Ready to accept connections" not in line:
+            line = self.process.stdout.readline()
+            assert line, f"redis-server has ended: {''.join(log)}"
+            log.append(line)
         self._socket = socket.socket(socket.AF_UNIX)
         self._socket.connect(self.path)
         self.is_up = True
@@ -116,8 +118,11 @@ class RedisServer:
 
     def info(self, name: str) -> str:
         """Return a value of INFO, such as "role"; "" if there is none."""
-        lines = self.do("INFO", "everything").decode().splitlines()
-        return next((each.partition(":")[2] for each in lines if each.startswith(f"{name}:")), "")
+        for line in self.do("INFO", "everything").decode().splitlines():
+            key, _, value = line.partition(":")
+            if key == name:
+                return value
+        return ""
 
     def follow(self, port: int) -> None:
         """Become a replica of a server, or of a `Proxy` before it, and wait for the first copy."""
@@ -186,7 +191,8 @@ class Proxy:
     def _accept(self) -> None:
         with self._listener:
             while self._is_open:
-                if select.select([self._listener], [], [], 0.02)[0]:
+                readable, _, _ = select.select([self._listener], [], [], 0.02)
+                if readable:
                     near, _ = self._listener.accept()
                     link = _Link(self.refuses, "all" if self.swallows else "nothing")
                     self._links.add(link)
@@ -197,21 +203,23 @@ class Proxy:
 
     def _pass(self, near: socket.socket, link: _Link) -> None:
         with suppress(OSError), near, socket.create_connection(("127.0.0.1", self.target)) as far:
-            for each in near, far:
-                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                each.settimeout(10)  # a process that is paused reads nothing
+            for side in near, far:
+                side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                side.settimeout(10)  # a process that is paused reads nothing
             while self._is_open and not link.is_cut:
-                for source in select.select([near, far], [], [], 0.02)[0]:
+                readable, _, _ = select.select([near, far], [], [], 0.02)
+                for source in readable:
+                    destination = far if source is near else near
                     data = source.recv(1 << 18)
                     if not data or link.is_cut:
                         link.is_cut = True
                     elif link.loses == "nothing" or (link.loses == "replies" and source is near):
-                        (far if source is near else near).sendall(data)
+                        destination.sendall(data)
         self._links.discard(link)
 
 
 class VirtualTime:
-    """Connects to a server by whose clock it is as late as by that of the event loop.
+    """Connects to a real server, and lets its script use the virtual clock of the event loop.
 
     The clock jumps to the next timer only if the server has nothing more for this process.
     """
@@ -228,7 +236,8 @@ class VirtualTime:
         """Wait until all replies are there."""
         selector = self.loop._selector
         if not self.awaited and self._server.is_up:
-            # Entries for who waits for some are sent together with the last reply, or after it.
+            # A blocked XREAD gets its entries with the last reply or after it. When the server has
+            # answered a PING, it has sent them.
             self._server.do("PING")
         self.loop._process_events(selector.select(None if self.awaited else 0))
 
@@ -238,7 +247,7 @@ class VirtualTime:
 
 
 class VirtualClient:
-    """A connection that counts the replies that are to come, and says how late it is."""
+    """A connection that counts the outstanding replies, and sends the virtual time."""
 
     def __init__(self, time: VirtualTime, client: RedisClient) -> None:
         self._time = time
@@ -258,7 +267,8 @@ class VirtualClient:
             self._await(-1)
 
     async def send(self, commands: Sequence[tuple[Any, ...]]) -> None:
-        self._await(sum(command[0] != "XREAD" for command in commands))
+        answered_at_once = [command for command in commands if command[0] != "XREAD"]
+        self._await(len(answered_at_once))
         await self._client.send([self._with_time(command) for command in commands])
 
     def _with_time(self, command: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -271,7 +281,8 @@ class VirtualClient:
 
     async def receive(self) -> Any:
         reply = await self._client.receive()
-        self._await(-1 if self._awaited else 0)  # XREAD has a connection of its own
+        if self._awaited:  # XREAD is not counted, and has a connection of its own
+            self._await(-1)
         return reply
 
     async def close(self) -> None:
@@ -283,7 +294,7 @@ _prefixes: Final = count()
 
 
 def new_prefix() -> str:
-    """Return what the keys of a test begin with, so that no other knows them."""
+    """Return a prefix for keys that no other test uses."""
     return f"test-{next(_prefixes)}:"
 
 

@@ -16,6 +16,6 @@ def plugin_options() -> tuple[str, ...]:
 
     Effactor's is named by its module where it was installed before it had the entry point.
     """
-    known = any(entry.value == MODULE for entry in entry_points(group="pytest11"))
-    names = (*USED, "effactor" if known else MODULE)
+    has_entry_point = any(entry.value == MODULE for entry in entry_points(group="pytest11"))
+    names = (*USED, "effactor" if has_entry_point else MODULE)
     return tuple(option for name in names for option in ("-p", name))

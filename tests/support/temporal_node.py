@@ -37,17 +37,19 @@ _SETTINGS: Final = (
 )
 
 
-def _found() -> str | None:
-    places = *FOLDER.glob("bin/temporal"), *FOLDER.glob("temporal-cli-*")
-    return shutil.which("temporal") or next(map(str, places), None)
+def _program() -> str | None:
+    """Find the server's program."""
+    installed = [*FOLDER.glob("bin/temporal"), *FOLDER.glob("temporal-cli-*")]
+    return shutil.which("temporal") or next(map(str, installed), None)
 
 
 def install() -> None:
     """Get the program, unless it is there: from conda-forge, or else as Temporal's SDK does."""
-    if _found() is None and (micromamba := shutil.which("micromamba")):
+    micromamba = shutil.which("micromamba")
+    if _program() is None and micromamba is not None:
         command = [micromamba, "create", "-qy", "-p", str(FOLDER), "-c", "conda-forge"]
         subprocess.run([*command, "temporalio-cli"], check=False)
-    if _found() is None:
+    if _program() is None:
         FOLDER.mkdir(parents=True, exist_ok=True)
         asyncio.run(_download())
 
@@ -63,15 +65,16 @@ class TemporalNode:
     """A server with the namespace "default". `address` is HOST:PORT."""
 
     def __init__(self) -> None:
-        if (program := _found()) is None:
+        program = _program()
+        if program is None:
             raise FileNotFoundError("Temporal's server is not installed: run `make temporal`")
         with ExitStack() as stack:
             free = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
-            port, http, metrics = (str(each.getsockname()[1]) for each in free)
+            port, http, metrics = (str(held.getsockname()[1]) for held in free)
         self.address: Final = f"127.0.0.1:{port}"
         command = [program, "server", "start-dev", "--headless", "--ip", "127.0.0.1"]
         command += ["--port", port, "--http-port", http, "--metrics-port", metrics]
-        command += [f"--dynamic-config-value={each}" for each in _SETTINGS]
+        command += [f"--dynamic-config-value={setting}" for setting in _SETTINGS]
         with TemporaryFile() as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
             # The pipe closes when this process ends, even by kill -9.
@@ -80,11 +83,14 @@ class TemporalNode:
                 stdin=subprocess.PIPE,
                 start_new_session=True,
             )
-            end = monotonic() + 120
-            while b"Metrics:" not in (said := os.pread(log.fileno(), 1 << 20, 0)):
-                if self.process.poll() is not None or monotonic() > end:
+            deadline = monotonic() + 120
+            while True:
+                output = os.pread(log.fileno(), 1 << 20, 0)
+                if b"Metrics:" in output:  # the last line that it prints at its start
+                    return
+                if self.process.poll() is not None or monotonic() > deadline:
                     self.stop()
-                    raise RuntimeError(f"Temporal has not started:\n{said.decode()}")
+                    raise RuntimeError(f"Temporal has not started:\n{output.decode()}")
                 sleep(0.05)
 
     def new_url(self) -> str:

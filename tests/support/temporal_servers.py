@@ -46,5 +46,6 @@ async def replay(url: str, ids: Iterable[str]) -> None:
     subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
     replayer = Replayer(workflows=[workflow.defn(dynamic=True, sandboxed=False)(subclass)])
     client = await connected(url)
-    for each in ids:
-        await replayer.replay_workflow(await client.get_workflow_handle(each).fetch_history())
+    for run_id in ids:
+        history = await client.get_workflow_handle(run_id).fetch_history()
+        await replayer.replay_workflow(history)

@@ -21,10 +21,10 @@ async def announce(round_: int) -> int:
 @program
 def rounds(run: int, count: int) -> Do[list[int], Any]:
     seen: list[int] = []
-    for each in range(count):
+    for number in range(count):
         yield from free_signal("go")
-        note = free_ask(virtual(Book, str(run % 4)), Note(f"{run}.{each}", 0.02))
-        said, _, _ = yield from zip_(free_call(announce, each), note, free_sleep(0.1))
+        note = free_ask(virtual(Book, str(run % 4)), Note(f"{run}.{number}", 0.02))
+        said, _, _ = yield from zip_(free_call(announce, number), note, free_sleep(0.1))
         seen.append(said)
     return seen
 

@@ -43,8 +43,8 @@ def test_that_does_not_hang(): ...
 def test_a_live_test_that_hangs_fails_with_the_places_where_it_waits(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hanging, "PATIENCE", 0.1)
-    monkeypatch.setattr(hanging, "WORK", 0.5)
+    monkeypatch.setattr(hanging, "SILENCE_TIMEOUT", 0.1)
+    monkeypatch.setattr(hanging, "CPU_TIMEOUT", 0.5)
     pytester.makepyfile(HANGS)
     result = pytester.runpytest("-p", "no:asyncio")
     result.assert_outcomes(failed=3, passed=1)

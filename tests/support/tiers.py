@@ -59,8 +59,13 @@ def write(cases: dict[str, float]) -> None:
     tests: dict[str, list[float]] = defaultdict(list)
     for case, seconds in cases.items():
         tests[function(case)].append(seconds)
-    slow = {test: median(all_) for test, all_ in tests.items() if median(all_) > LIMIT}
-    slow |= {case: s for case, s in cases.items() if s > LIMIT and function(case) not in slow}
+    slow_tests = {test: median(times) for test, times in tests.items() if median(times) > LIMIT}
+    slow_cases = {
+        case: seconds
+        for case, seconds in cases.items()
+        if seconds > LIMIT and function(case) not in slow_tests
+    }
+    slow = slow_tests | slow_cases
     lines = [f"{slow[name]:.2f} {name}\n" for name in sorted(slow)]
     DURATIONS.write_text("".join(lines), encoding="utf-8")
 
@@ -90,14 +95,14 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         return
 
     lines = (line.partition(" ") for line in DURATIONS.read_text(encoding="utf-8").splitlines())
-    known = {name: float(seconds) for seconds, _, name in lines}
+    listed = {name: float(seconds) for seconds, _, name in lines}
 
     def duration(item: pytest.Item) -> float:
         case = key(item.nodeid)
-        return known.get(case) or known.get(function(case), 0)
+        return listed.get(case) or listed.get(function(case), 0)
 
     for tests in files.values():
-        quickest = min(tests, key=duration)
+        quickest = min(tests, key=duration)  # so that `make test` runs something of each file
         for item in tests:
             if duration(item) and item is not quickest:
                 item.add_marker(pytest.mark.slow)

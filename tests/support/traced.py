@@ -42,29 +42,38 @@ class Traced:
         parents = {span.parent.span_id for span in self.spans if span.parent}
 
         def path(span: ReadableSpan | None) -> str:
-            if span is None or span.parent is None:
-                return "another" if span is None else span.name
+            if span is None:
+                return "another"
+            if span.parent is None:
+                return span.name
             return f"{path(by_id.get(span.parent.span_id))} > {span.name}"
 
         return sorted(path(span) for number, span in by_id.items() if number not in parents)
 
     def outcomes(self) -> list[tuple[str, str, object]]:
         """Return the name, the status and the outcome of each span, in the order of their ends."""
-        return [
-            (it.name, it.status.status_code.name, (it.attributes or {}).get("effactor.outcome"))
-            for it in self.spans
-        ]
+        outcomes: list[tuple[str, str, object]] = []
+        for span in self.spans:
+            attributes = span.attributes or {}
+            status = span.status.status_code.name
+            outcomes.append((span.name, status, attributes.get("effactor.outcome")))
+        return outcomes
 
     def tree(self) -> list[str]:
         """Return `name of the span < name of its parent`, in the order of their ends."""
-        done = self._spans.get_finished_spans()
-        names = {span.context.span_id: span.name for span in done if span.context is not None}
-        return [
-            span.name + (f" < {names.get(span.parent.span_id, 'another')}" if span.parent else "")
-            for span in done
-        ]
+        names = {span.context.span_id: span.name for span in self.spans if span.context is not None}
+
+        def line(span: ReadableSpan) -> str:
+            if span.parent is None:
+                return span.name
+            parent_name = names.get(span.parent.span_id, "another")
+            return f"{span.name} < {parent_name}"
+
+        return [line(span) for span in self.spans]
 
     def statuses(self) -> list[tuple[str, str | None, int]]:
         """Return the status of each span, and how many exceptions it has."""
-        done = self._spans.get_finished_spans()
-        return [(s.status.status_code.name, s.status.description, len(s.events)) for s in done]
+        return [
+            (span.status.status_code.name, span.status.description, len(span.events))
+            for span in self.spans
+        ]

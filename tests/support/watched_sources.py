@@ -20,7 +20,9 @@ class Watched(Generic[A]):
         """Keep the items, and how many seconds pass before each."""
         self.items = items
         self.seconds = seconds
-        self.opened = self.given = self.closed = 0
+        self.opened = 0
+        self.given = 0
+        self.closed = 0
 
     async def __aiter__(self) -> AsyncIterator[A]:
         """Give the items, in one task."""
@@ -34,5 +36,5 @@ class Watched(Generic[A]):
                 yield item
                 assert asyncio.current_task() is task
         finally:
-            await asyncio.sleep(self.seconds)  # whoever leaves it waits for its finalisers
+            await asyncio.sleep(self.seconds)  # whoever leaves it waits for its finalizers
             self.closed += 1

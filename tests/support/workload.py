@@ -123,7 +123,9 @@ HANDLERS: dict[type[Any], Any] = {Quote: quote}
 @program
 def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
     """Return the notes that the ledger *name* must have, each once; "all" gets *name*."""
-    ledger, gate, jobs = virtual(Ledger, name), Semaphore(2), Queue[str]()
+    ledger = virtual(Ledger, name)
+    gate = Semaphore(2)
+    jobs = Queue[str]()
     written: list[str] = []
     tickets = iter(range(3))
 
@@ -138,22 +140,27 @@ def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
     @program
     def consumer() -> Do[None, Any]:
         for _ in range(3):
-            yield from note((yield from jobs.get()))
+            job = yield from jobs.get()
+            yield from note(job)
 
     @program
     def body(_: object) -> Do[None, Any, Any]:
-        now, uuid = (yield from free_now()), (yield from free_uuid())
-        yield from note(f"{now} {uuid} {(yield from free_random())}")
+        now = yield from free_now()
+        uuid = yield from free_uuid()
+        number = yield from free_random()
+        yield from note(f"{now} {uuid} {number}")
         worker = yield from consumer().fork()
         yield from gather([branch(label) for label in "abc"])
         yield from worker.join()
         winner = yield from race(free_call(outside, "x", pace), free_call(outside, "y", pace))
         yield from note(winner)
         slow = free_call(outside, "slow", 2 * pace).timeout(pace)
-        yield from note((yield from slow.pipe(catch(Timeout)(lambda _: pure("too slow")))))
+        slow_answer = yield from slow.pipe(catch(Timeout)(lambda _: pure("too slow")))
+        yield from note(slow_answer)
         entering = free_ask(ledger, Knock()).then(free_ask(ledger, Enter()))
         knocks = yield from entering.retry(exponential(pace / 4, jitter=0.5))
-        written.append(f"knocks: {knocks}, quote: {(yield from perform(Quote('tea')))}")
+        price = yield from perform(Quote("tea"))
+        written.append(f"knocks: {knocks}, quote: {price}")
         yield from free_tell(ledger, Note(written[-1]))
         yield from free_sleep(pace)
         yield from free_ask(virtual(Ledger, "all"), Note(name))

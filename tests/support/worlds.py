@@ -35,10 +35,11 @@ if TYPE_CHECKING:
 
 
 _LOOK: Final = 1e-6
+"""Seconds by which the fake clock advances each time that it is read."""
 
 
 class _ImpatientSelector(hanging.Selector):
-    """Waits for files and threads alone: the system's timeouts are of a millisecond or more."""
+    """Never waits for a timer, only for files and threads."""
 
     def select(self, timeout: float | None = None) -> Any:
         return super().select(None if timeout is None else 0)
@@ -76,7 +77,7 @@ class ImpatientLoop(asyncio.SelectorEventLoop):
         if not loop._ready and scheduled and self.wait_for_others is not None:
             self.wait_for_others()
         if not loop._ready and scheduled:
-            # asyncio looks twice before it fires what is due: so that is this timer alone.
+            # asyncio reads the clock twice before it fires timers. So only this timer is due then.
             self._now = max(self._now, scheduled[0].when() - 2 * _LOOK)
         base._run_once()
 
@@ -183,9 +184,10 @@ class Placed(Simulated):
             return await body(public)
 
         def is_shared(value: object) -> bool:
-            return isinstance(value, type | FunctionType | MethodType | partial) and not any(
-                value is own for own in (*vars(pickling).values(), ActorRef)
-            )
+            is_code = isinstance(value, type | FunctionType | MethodType | partial)
+            of_library = (*vars(pickling).values(), ActorRef)
+            is_of_library = any(value is member for member in of_library)
+            return is_code and not is_of_library
 
         with mock.patch.object(pickling, "is_local_code", is_shared):
             return super().run(placed)
@@ -212,7 +214,7 @@ def marks_of(world: World) -> list[pytest.MarkDecorator]:
 
 
 def _in(worlds: list[World]) -> list[ParameterSet]:
-    return [pytest.param(one, id=one.name, marks=marks_of(one)) for one in worlds]
+    return [pytest.param(world, id=world.name, marks=marks_of(world)) for world in worlds]
 
 
 _ALL: Final = [*WORLDS, Placed()]  # `pytest_collection_modifyitems` limits the last one
@@ -227,8 +229,8 @@ in_one_world = pytest.mark.parametrize("world", _in([WORLDS[0]]))
 @pytest.fixture(params=_in(_ALL))
 def world(request: pytest.FixtureRequest) -> World:
     """One of the worlds."""
-    one: World = request.param
-    return one
+    selected: World = request.param
+    return selected
 
 
 def _in_a_world(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:

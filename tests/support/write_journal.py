@@ -8,9 +8,11 @@ from pathlib import Path
 from released_runs import JOURNALS, first_life, load, second_life
 
 if __name__ == "__main__":
-    release, sql = version("effactor"), first_life()
+    release = version("effactor")
+    sql = first_life()
     with tempfile.TemporaryDirectory() as folder:
-        load(sql, path := Path(folder, "shop.db"))
+        path = Path(folder, "shop.db")
+        load(sql, path)
         ends = json.dumps(second_life(path, seed=0), indent=1)
     (JOURNALS / f"{release}.sql").write_text(sql, encoding="utf-8")
     (JOURNALS / f"{release}.json").write_text(f"{ends}\n", encoding="utf-8")

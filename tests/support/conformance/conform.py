@@ -13,7 +13,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from conformance.recording import LiveRecording, Occurrence
 from effactor import Program
@@ -92,6 +92,31 @@ class _OffTrack(BaseException):
     """Raised to end an attempt that differs from the recording; no failure of the scenario."""
 
 
+class _Lane(NamedTuple):
+    """Occurrences that must happen in their recorded order.
+
+    Only the lanes of messages that a stop has left over have a kind and a message.
+    """
+
+    actor: str
+    kind: str = ""
+    message: str = ""
+
+
+class _Guess(NamedTuple):
+    """A choice that the recording did not decide.
+
+    Attributes:
+        position: The number of the choice in its run.
+        untried: The indexes of the options that have not been tried, the best one last.
+        earlier: The options that were taken before it, by position.
+    """
+
+    position: int
+    untried: list[int]
+    earlier: dict[int, int]
+
+
 class _Expected:
     """What each actor did live, and how much of that it has done in the simulator.
 
@@ -134,7 +159,7 @@ class _Expected:
         ends = (
             indexes[self._next[lane]]
             for lane, indexes in self._lanes.items()
-            if lane[0] == path and lane[1] and self._left(lane)
+            if lane.actor == path and lane.kind and self._left(lane)
         )
         return min(ends, default=_NEVER)
 
@@ -151,7 +176,7 @@ class _Expected:
         lane = _lane(occurrence)
         if not self._left(lane):
             # The actor did no more than that while the recording lasted.
-            return None if self.is_over or lane[1] else self.first
+            return None if self.is_over or lane.kind else self.first
         index = self._lanes[lane][self._next[lane]]
         if self._facts(self._occurrences[index]) != self._facts(occurrence):
             return index
@@ -168,13 +193,10 @@ class _Expected:
         return sender if sender in self._actors else sender.partition("#")[0]
 
 
-_Lane: TypeAlias = tuple[str, str, str]
-
-
 def _lane(occurrence: Occurrence) -> _Lane:
     if _is_left_over(occurrence):
-        return occurrence.target, occurrence.kind, occurrence.message
-    return occurrence.target, "", ""
+        return _Lane(occurrence.target, occurrence.kind, occurrence.message)
+    return _Lane(occurrence.target)
 
 
 def _is_left_over(occurrence: Occurrence) -> bool:
@@ -187,14 +209,14 @@ class _Guide:
     """Chooses what the live system did next; remembers where it had to guess.
 
     Attributes:
-        guesses: The choices that were guesses: position, and the other options, best last.
+        guesses: The choices that were guesses.
         missed: Index of the occurrence that did not happen, and what did.
     """
 
     sees_all: bool = True
 
     def __init__(self, recording: LiveRecording, prefix: dict[int, int]) -> None:
-        self.guesses: list[tuple[int, list[int]]] = []
+        self.guesses: list[_Guess] = []
         self.chosen: dict[int, int] = {}
         self.missed: tuple[int, str] | None = None
         self.heard: LiveRecording = LiveRecording()
@@ -232,12 +254,14 @@ class _Guide:
         if position in self._prefix:
             return self._prefix[position]
         first = self.expected.first
-        ranked = sorted((self._rank(each, first), n) for n, each in enumerate(options))
-        best = ranked[0][0]
-        others = [n for _, n in reversed(ranked[1:]) if best > _EXACT or options[n].is_fault]
+        ranks = [self._rank(event, first) for event in options]
+        best, *others = sorted(range(len(options)), key=lambda index: ranks[index])
+        if ranks[best] <= _EXACT:
+            # The recording asks for this event. Only a fault may have come before it unrecorded.
+            others = [index for index in others if options[index].is_fault]
         if others:
-            self.guesses.append((position, others))
-        return ranked[0][1]
+            self.guesses.append(_Guess(position, others[::-1], dict(self.chosen)))
+        return best
 
     def _rank(self, event: SimulatedEvent, first: int) -> tuple[int, int]:
         """Say how soon an event is due: the smaller, the sooner."""
@@ -258,23 +282,26 @@ class _Guide:
 
     def _due(self, event: SimulatedEvent) -> int:
         """Return the index of the occurrence that an event would cause, as it did live."""
-        find, subject = self.expected.find, event.subject
-        lane = (event.target, "", "")
-        if subject is START:
-            return find(lane, lambda o: o.kind in _STARTS)
-        if isinstance(subject, StopRequest):
-            stopped = find(lane, lambda o: o.kind == "stopped")
+        find = self.expected.find
+        lane = _Lane(event.target)
+        if event.subject is START:
+            return find(lane, lambda occurrence: occurrence.kind in _STARTS)
+        if isinstance(event.subject, StopRequest):
+            stopped = find(lane, lambda occurrence: occurrence.kind == "stopped")
             return min(stopped, self.expected.first_left_over(event.target))
         _, noted = event.noted()
         if isinstance(noted, SystemMessage) or not isinstance(event, MessageArrival):
             return _NEVER
-        text, senders = canonical(noted), {"", self.expected.who(event.source)}
+        text = canonical(noted)
+        senders = {"", self.expected.who(event.source)}
 
-        def fits(o: Occurrence) -> bool:
-            is_it = o.kind in _BEGINS and o.message == text
-            return is_it and self.expected.who(o.sender) in senders
+        def fits(occurrence: Occurrence) -> bool:
+            is_this_message = occurrence.kind in _BEGINS and occurrence.message == text
+            return is_this_message and self.expected.who(occurrence.sender) in senders
 
-        left_over = (find((event.target, kind, text), fits) for kind in ("dropped", "dead letter"))
+        left_over = [
+            find(_Lane(event.target, kind, text), fits) for kind in ("dropped", "dead letter")
+        ]
         return min(find(lane, fits), *left_over)
 
 
@@ -332,7 +359,7 @@ def conform(
     )
     trials = Trials(scenario, seed, max_steps, conditions)
     prefix: dict[int, int] = {}
-    guesses: list[tuple[int, list[int], dict[int, int]]] = []
+    guesses: list[_Guess] = []
     furthest: tuple[int, int, str] = (-1, 0, "")
     tried = 0
     with guarded():
@@ -344,12 +371,12 @@ def conform(
             if missed is None:
                 return _unheard(run, trials)
             furthest = max(furthest, (guide.expected.done, *missed))
-            guesses += [(at, others, dict(guide.chosen)) for at, others in guide.guesses]
+            guesses += guide.guesses
             if not guesses:
                 break
-            at, others, chosen = guesses[-1]
-            prefix = {**{p: i for p, i in chosen.items() if p < at}, at: others.pop()}
-            if not others:
+            latest = guesses[-1]
+            prefix = {**latest.earlier, latest.position: latest.untried.pop()}
+            if not latest.untried:
                 guesses.pop()
     _, index, found = furthest
     occurrence = recording.occurrences[index]
@@ -360,8 +387,9 @@ def _unheard(run: Run[Any], trials: Trials) -> Run[Any]:
     """Run it again without the listener, as a replay of its token does."""
     plain = trials.once(FollowingChoices(run.recorded.tape_deviations, strict=False), 0)
     # Messages to a stopped actor are sent only if somebody listens for dead letters.
-    ours, theirs = plain.recorded, run.recorded
-    return plain if (ours.choices, ours.widths) == (theirs.choices, theirs.widths) else run
+    has_same_choices = plain.recorded.choices == run.recorded.choices
+    has_same_widths = plain.recorded.widths == run.recorded.widths
+    return plain if has_same_choices and has_same_widths else run
 
 
 def _heard_by(guide: _Guide, scenario: Any) -> Callable[[Simulation], Any]:

@@ -55,9 +55,12 @@ class Occurrence:
 
     def __str__(self) -> str:
         parts = [f"{self.target}: {self.kind}"]
-        parts += [self.message] if self.message else []
-        parts += [f"from {self.sender}"] if self.sender else []
-        parts += [f"-> {self.outcome}"] if self.outcome else []
+        if self.message:
+            parts.append(self.message)
+        if self.sender:
+            parts.append(f"from {self.sender}")
+        if self.outcome:
+            parts.append(f"-> {self.outcome}")
         return " ".join(parts)
 
 
@@ -80,7 +83,8 @@ class LiveRecording:
         self._subscription = system.events.subscribe(self._heard, *_KINDS)
 
     def _heard(self, event: Any) -> None:
-        kind, at = _KINDS[type(event)], event.at - self._began
+        kind = _KINDS[type(event)]
+        at = event.at - self._began
         error = getattr(event, "error", None)
         outcome = "" if error is None else type(error).__qualname__
         if isinstance(event, events.Replied):
@@ -113,7 +117,8 @@ class LiveRecording:
 
     def to_json(self) -> str:
         """Return the recording as JSON text, for `from_json`."""
-        return json.dumps({"format": FORMAT, "occurrences": [asdict(o) for o in self.occurrences]})
+        occurrences = [asdict(occurrence) for occurrence in self.occurrences]
+        return json.dumps({"format": FORMAT, "occurrences": occurrences})
 
     @classmethod
     def from_json(cls, text: str) -> LiveRecording:
@@ -124,23 +129,22 @@ class LiveRecording:
         """
         try:
             document = json.loads(text)
-            version, occurrences = document["format"], document["occurrences"]
-            found = [_occurrence(each) for each in occurrences] if version == FORMAT else []
+            version = document["format"]
+            entries = document["occurrences"]
+            if version == FORMAT:
+                return cls([_occurrence(entry) for entry in entries])
         except (ValueError, TypeError, KeyError, RecursionError) as error:
             msg = f"LiveRecording.from_json: expected the text of to_json, got {quoted(text)}"
             raise ValueError(msg) from error
-        if version != FORMAT:
-            msg = f"LiveRecording.from_json: format {quoted(version)} is not {FORMAT}"
-            raise ValueError(msg)
-        return cls(found)
+        raise ValueError(f"LiveRecording.from_json: format {quoted(version)} is not {FORMAT}")
 
 
 def _occurrence(fields: Any) -> Occurrence:
-    made = Occurrence(**fields)
-    *texts, at = astuple(made)
+    occurrence = Occurrence(**fields)
+    *texts, at = astuple(occurrence)
     if not isinstance(at, int | float) or not all(isinstance(text, str) for text in texts):
         raise TypeError
-    return made
+    return occurrence
 
 
 def record(system: ActorSystem) -> LiveRecording:

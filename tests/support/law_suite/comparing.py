@@ -20,7 +20,7 @@ def comparable(value: Any) -> Any:
         an exception group, its message and exceptions), and containers by tuples that
         begin with their class.
     """
-    # By its class, because `isinstance` would tell a type checker just enough to complain.
+    # After `isinstance`, pyright would report the items of a container as of unknown type.
     cls: Any = value.__class__
     if issubclass(cls, BaseExceptionGroup):
         return cls, value.message, comparable(value.exceptions)
@@ -29,7 +29,8 @@ def comparable(value: Any) -> Any:
     if issubclass(cls, tuple | list):
         return cls, *map(comparable, value)
     if issubclass(cls, Result):
-        return cls, comparable(value.unwrap() if is_successful(value) else value.failure())
+        content = value.unwrap() if is_successful(value) else value.failure()
+        return cls, comparable(content)
     if issubclass(cls, dict):
         return cls, {key: comparable(item) for key, item in value.items()}
     if is_dataclass(cls):

@@ -67,7 +67,9 @@ class Fails:
 
     def __call__(self, given: Any) -> AnyProgram:
         """Make the program."""
-        return fail(Wrong(self.tag, given) if self.exception else (self.tag, given))
+        if self.exception:
+            return fail(Wrong(self.tag, given))
+        return fail((self.tag, given))
 
 
 @dataclass(frozen=True)
@@ -116,7 +118,7 @@ class With:
 
 @dataclass(frozen=True)
 class Closes:
-    """A step that runs another one and cannot fail or die: a finaliser."""
+    """A step that runs another one and cannot fail or die: a finalizer."""
 
     step: Callable[[Any], AnyProgram]
 

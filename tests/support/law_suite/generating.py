@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
 Make: TypeAlias = "Callable[[Recipe], AnyProgram]"
 
-_DEPTH: Final = 7  # of nodes in each other: `retry` may double the work at each
+_DEPTH: Final = 7  # of nested nodes; `retry` may double the work at each level
 _FEWEST: Final = 16  # choices: Hypothesis draws twice as many on average
 _MOST: Final = 64
 _TAGS: Final = ("f", "g", "h")
@@ -100,15 +100,16 @@ class Recipe:
 
     def program(self) -> AnyProgram:
         """Make a program."""
-        # Nodes have three parts in two, on average: so it takes leaves for programs to end.
+        # A node has 1.5 parts on average, so a program is finite only if enough parts are leaves.
         leaves = _LEAVES_IN_EIGHT if self._depth else 1
         if self._depth >= _DEPTH or self.below(8) < leaves:
             return self.leaf()
         self._depth += 1
         table = PROMPT if self.prompt else ANY
-        made = table[self.below(len(table))](self)
+        make_node = table[self.below(len(table))]
+        program = make_node(self)
         self._depth -= 1
-        return made
+        return program
 
     def leaf(self) -> AnyProgram:
         """Make a program without parts."""
@@ -126,18 +127,22 @@ class Recipe:
 
     def beside(self) -> AnyProgram:
         """Make a program to run at the same time as another, on an account of its own."""
-        leaves, self.leaves = self.leaves, ()
-        made = elsewhere(1, self.program())
+        leaves = self.leaves
+        self.leaves = ()
+        program = elsewhere(1, self.program())
         self.leaves = leaves
-        return made
+        return program
 
     def prompt_program(self) -> AnyProgram:
         """Make a program that never waits."""
-        prompt, self.prompt = self.prompt, True
-        leaves, self.leaves = self.leaves, ()
-        made = self.program()
-        self.prompt, self.leaves = prompt, leaves
-        return made
+        prompt = self.prompt
+        self.prompt = True
+        leaves = self.leaves
+        self.leaves = ()
+        program = self.program()
+        self.prompt = prompt
+        self.leaves = leaves
+        return program
 
 
 _LEAVES_IN_EIGHT: Final = 3
@@ -187,7 +192,7 @@ HANDLERS: Final[tuple[Callable[[Recipe], Callable[[Any], Any]], ...]] = (
 """Functions that handle effects."""
 
 
-def _finaliser(recipe: Recipe) -> AnyProgram:
+def _finalizer(recipe: Recipe) -> AnyProgram:
     return recipe.program().exit()
 
 
@@ -205,18 +210,18 @@ PROMPT: Final[tuple[Make, ...]] = (
     lambda r: r.program().refine(Broken),
     lambda r: r.program().swap(),
     lambda r: r.program().named(r.tag()),
-    lambda r: r.program().ensure(_finaliser(r)),
+    lambda r: r.program().ensure(_finalizer(r)),
     lambda r: r.program().retry(1),
     lambda r: r.program().repeat(1),
     lambda r: binding(r.program(), r.step()),
     lambda r: in_turn(parts=(r.program(), r.program())),
     lambda r: recovering(r.program(), r.step()),
     lambda r: catching(r.program(), r.step()),
-    lambda r: finishing(r.program(), _finaliser(r)),
+    lambda r: finishing(r.program(), _finalizer(r)),
     lambda r: handle(Add)(r.handler())(r.program()),
     lambda r: handle(on(Take)(r.handler()), on(Add)(r.handler()))(r.program()),
     lambda r: r.program().uninterruptible(),
-    lambda r: r.program().on_interrupt(_finaliser(r)),
+    lambda r: r.program().on_interrupt(_finalizer(r)),
 )
 """Nodes that do not wait."""
 
@@ -242,7 +247,7 @@ ANY: Final[tuple[Make, ...]] = (
 _CHOICES: Final = st.binary(min_size=_FEWEST, max_size=_MOST)
 
 
-# Composite, not mapped: of those Hypothesis shows how they were made, not what they are.
+# Not `map`: for a mapped strategy, Hypothesis reports the bytes instead of the program.
 @st.composite
 def _made(
     draw: st.DrawFn,
@@ -252,8 +257,8 @@ def _made(
     prompt: bool = False,
     waits: bool = False,
 ) -> Any:
-    own = () if leaves is None else draw(leaves)
-    return make(Recipe(draw(_CHOICES), own, prompt=prompt, waits=waits))
+    user_programs = () if leaves is None else draw(leaves)
+    return make(Recipe(draw(_CHOICES), user_programs, prompt=prompt, waits=waits))
 
 
 def _several(

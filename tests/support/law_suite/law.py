@@ -51,14 +51,14 @@ def strategies(
         A strategy for each name in `NAMES`, and for the others like it.
     """
     any_program = programs(operations=operations, waits=waits)
-    own = programs(waits=waits)
+    without_operations = programs(waits=waits)
     prompt = programs(prompt=True)
     step = steps(operations=operations, waits=waits)
     small = st.integers(0, 3)
     failure = small | small.map(Wrong)
     return {
         **dict.fromkeys("pqr", any_program),
-        **dict.fromkeys("uv", own),
+        **dict.fromkeys("uv", without_operations),
         **dict.fromkeys("st", prompt),
         **dict.fromkeys("kj", step),
         **dict.fromkeys("fg", functions()),
@@ -66,7 +66,7 @@ def strategies(
         **dict.fromkeys("ab", small),
         "e": failure,
         **dict.fromkeys("nm", small),
-        "us": st.lists(own, max_size=3),
+        "us": st.lists(without_operations, max_size=3),
         "ns": st.lists(small, max_size=4),
     }
 
@@ -137,7 +137,7 @@ def law(
     return state
 
 
-# Of how fast programs are drawn: a user cannot change that.
+# These health checks are about how programs are drawn, which a user of the laws cannot change.
 _SUPPRESSED: Final = (
     HealthCheck.too_slow,
     HealthCheck.data_too_large,
@@ -172,7 +172,7 @@ class Law:
 
         Raises:
             AssertionError: If the law does not hold. The error shows the simplest programs that
-                Hypothesis found, and their behaviour.
+                Hypothesis found, and their behavior.
             TypeError: If the interpreter does not return an exit.
             ValueError: If *examples* is less than 1.
         """
@@ -189,7 +189,8 @@ class Law:
                     phases=[phase for phase in settings().phases if phase is not Phase.explain],
                     suppress_health_check=_SUPPRESSED,
                 )
-                configured(given(**self._drawn)(self._check))(same)
+                test = configured(given(**self._drawn)(self._check))
+                test(same)
             else:
                 self._check(same)
         except Exception as error:

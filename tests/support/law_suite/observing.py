@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, eq=False)
 class Observation:
-    """The observed behaviour of a program: its exit and its effects.
+    """The observed behavior of a program: its exit and its effects.
 
     Two observations are equal if their exits are equal, and each account has the same effects in
     the same order and the same balance. Exceptions are compared by class and arguments. The order
@@ -78,7 +78,7 @@ def interpreted(interpreter: Interpreter, program: Program[Any, Any]) -> Exit[An
 
 
 def observe(program: Program[Any, Any, Any], interpreter: Interpreter) -> Observation:
-    """Run a program with an empty ledger, and return its behaviour.
+    """Run a program with an empty ledger, and return its behavior.
 
     Args:
         program: The program. It may perform the effects `Add` and `Take`.
@@ -99,7 +99,7 @@ def observe(program: Program[Any, Any, Any], interpreter: Interpreter) -> Observ
 def assert_equivalent(
     left: Program[Any, Any, Any], right: Program[Any, Any, Any], interpreter: Interpreter
 ) -> None:
-    """Assert that two programs have the same behaviour.
+    """Assert that two programs have the same behavior.
 
     Args:
         left: A program. It may perform the effects `Add` and `Take`.
@@ -108,10 +108,11 @@ def assert_equivalent(
             programs use actors, each run must start with new actors.
 
     Raises:
-        AssertionError: If they differ. The error shows both programs and their behaviour.
+        AssertionError: If they differ. The error shows both programs and their behavior.
         TypeError: If one is not a program, or the interpreter does not return an exit.
     """
-    one, other = observe(left, interpreter), observe(right, interpreter)
+    one = observe(left, interpreter)
+    other = observe(right, interpreter)
     if one != other:
         raise AssertionError(difference("these programs differ", left, one, right, other))
 

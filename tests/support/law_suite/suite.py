@@ -44,8 +44,8 @@ def statements() -> tuple[Statement, ...]:
     Returns:
         All of them, group by group.
     """
-    found = [value for module in _MODULES for value in vars(module).values()]
-    return tuple(value for value in found if isinstance(value, Statement))
+    members = [value for module in _MODULES for value in vars(module).values()]
+    return tuple(value for value in members if isinstance(value, Statement))
 
 
 def program_laws(

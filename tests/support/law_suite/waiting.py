@@ -34,7 +34,7 @@ def stuck(begin: AnyProgram, end: AnyProgram) -> AnyProgram:
 
     Args:
         begin: What it does first.
-        end: Its finaliser.
+        end: Its finalizer.
 
     Returns:
         The program.

@@ -42,7 +42,8 @@ def apply_runs_its_argument_second(same: Same, p: AnyProgram, q: AnyProgram, f: 
 @law("applicative", "p.apply(q).apply(r) ~ p.apply(q.apply(r.map(compose)))")
 def apply_is_associative(same: Same, p: AnyProgram, q: AnyProgram, r: AnyProgram) -> None:
     # Functions that cannot raise: it is not the same whether they are called before r runs.
-    first, second = q.map(With), r.map(With)
+    first = q.map(With)
+    second = r.map(With)
     same(p.apply(first).apply(second), p.apply(first.apply(second.map(_after))))
 
 

@@ -90,7 +90,8 @@ def gather_never_runs_more_programs_than_its_limit(same: Same, n: int, m: int) -
     one = perform(Add(1)).then(later(perform(Take(1)), turns=2))
     ledger = Ledger()
     same.run(ledger.handling(gather([one] * (n + m + 1), concurrency=n + 1)))
-    running, most = 0, 0
+    running = 0
+    most = 0
     for effect in ledger.entries:
         running += 1 if isinstance(effect, Add) else -1
         most = max(most, running)

@@ -64,5 +64,5 @@ def swap_exchanges_result_and_failure(same: Same, p: AnyProgram, f: Function) ->
 
 
 @law("functor", "p.named(text) ~ p")
-def named_does_not_change_the_behaviour(same: Same, p: AnyProgram) -> None:
+def named_does_not_change_the_behavior(same: Same, p: AnyProgram) -> None:
     same(p.named("a name"), p)

@@ -1,4 +1,4 @@
-"""Laws of finalisers: exactly once, in reverse order, however a program ends."""
+"""Laws of finalizers: exactly once, in reverse order, however a program ends."""
 
 from __future__ import annotations
 
@@ -114,7 +114,8 @@ def scoped_with_one_resource_equals_bracket(same: Same, p: AnyProgram, k: Step, 
 def scoped_releases_resources_in_reverse_order(
     same: Same, p: AnyProgram, k: Step, j: Step, a: Any, b: Any
 ) -> None:
-    first, second = Closes(_seen(j)), Closes(_seen(k))
+    first = Closes(_seen(j))
+    second = Closes(_seen(k))
     acquiring = acquire_release(pure(a), first).then(acquire_release(pure(b), second))
     same(scoped(acquiring.then(p)), p.ensure(second(b)).ensure(first(a)))
 

@@ -65,7 +65,8 @@ def combined_schedules_use_the_minimum_maximum_or_sum_of_their_counts(
 def the_order_of_combined_schedules_does_not_matter(
     same: Same, p: AnyProgram, n: int, m: int
 ) -> None:
-    one, other = recurs(n).while_(_is_wrong), recurs(m)
+    one = recurs(n).while_(_is_wrong)
+    other = recurs(m)
     _both(same, p, one & other, other & one)
     _both(same, p, one | other, other | one)
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 @law("values", "loads(dumps(u)) = u, and ~ u")
-def a_pickled_program_is_equal_and_has_the_same_behaviour(same: Same, u: AnyProgram) -> None:
+def a_pickled_program_is_equal_and_has_the_same_behavior(same: Same, u: AnyProgram) -> None:
     again = pickle.loads(pickle.dumps(u))
     assert again == u, f"not equal after pickling: {u!r}"
     assert hash(again) == hash(u), f"another hash after pickling: {u!r}"
