@@ -30,6 +30,7 @@ from effactor_interpreters.simulation.choices.conditions import (
     TaskOrder,
 )
 from effactor_interpreters.simulation.choices.script import Chooser
+from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
