@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor.interpreters import RedisBroker, RedisModel
 from effactor.stream_agents import App, StreamT
@@ -104,7 +104,7 @@ def on_redis(request: pytest.FixtureRequest) -> Callable[[Callable[[NewShop], An
         return await scenario(new_shop)
 
     def run(scenario: Callable[[NewShop], Any]) -> Any:
-        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
             return runner.run(body(scenario))
 
     return run

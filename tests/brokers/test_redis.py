@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorRef, ActorSystem, stream_agents
 from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel
@@ -39,7 +39,7 @@ audit = Subscription(orders, group="audit")
 
 def run(main: Coroutine[Any, Any, Any]) -> Any:
     """Run it by a virtual clock, which waits for nobody but who connects by `VirtualTime`."""
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         return runner.run(main)
 
 

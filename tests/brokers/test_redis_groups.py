@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime, new_prefix
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorSystem, stream_agents
 from effactor.errors import MailboxFull
@@ -28,7 +28,7 @@ workers = Subscription(jobs, group="workers", lease=30)
 
 
 def run(main: Coroutine[Any, Any, Any]) -> Any:
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         return runner.run(asyncio.wait_for(main, 3600))
 
 

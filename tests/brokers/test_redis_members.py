@@ -7,7 +7,7 @@ import copy
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor.interpreters import RedisBroker, RedisModel
 from effactor.topics import Subscription, topic
@@ -43,7 +43,7 @@ class Reader:
 
 
 def run(main: Coroutine[Any, Any, Any]) -> Any:
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         return runner.run(main)
 
 

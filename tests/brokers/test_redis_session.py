@@ -15,7 +15,7 @@ from urllib.request import urlopen
 
 import pytest
 from redis_servers import Proxy, RedisServer, VirtualTime, block_until, free_port, new_prefix
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 import effactor_interpreters
 from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry
@@ -47,7 +47,7 @@ class Cart(Actor[str]):
 
 def run(main: Coroutine[Any, Any, Any]) -> Any:
     """Run it by a virtual clock."""
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         return runner.run(main)
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_sleep, free_tell, handler
 from effactor.actors import CancellationToken
@@ -114,7 +114,7 @@ def test_a_failure_that_no_asker_hears_is_an_error(
             await leave(ref)
             await asyncio.sleep(3)
 
-    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     [record] = caplog.records
     assert record.getMessage() == "/shop/late failed while handling 'out of reach'"
@@ -129,7 +129,7 @@ def test_a_failure_that_its_asker_hears_is_not_logged(caplog: pytest.LogCaptureF
             with pytest.raises(ConnectionError):
                 await ref.ask("out of reach", options=SendOptions(cancellation=CancellationToken()))
 
-    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     assert caplog.records == []
 
@@ -205,7 +205,7 @@ def test_a_handler_that_holds_the_event_loop_is_named(
                 await report.ask(text)
         loop.set_debug(False)
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     lines = [r.getMessage() for r in caplog.records if r.name == "effactor.actor"]
     if by == "neither":

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import (
     Actor,
@@ -81,7 +81,7 @@ class Shows(Actor[Frame]):
 
 def run(main: Coroutine[Any, Any, None]) -> None:
     """Run it on an event loop that does not wait for its timers."""
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main)
 
 

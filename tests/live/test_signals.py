@@ -8,7 +8,7 @@ import threading
 from typing import Any
 
 import pytest
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorSystem, handler
 from effactor.errors import ActorStopped, EscapedEffect
@@ -48,7 +48,7 @@ def serve(*signals: signal.Signals, timeout: float | None = 10.0) -> list[str]:
                 await clerk.ask("late")
 
     before = [signal.getsignal(each) for each in (signal.SIGTERM, signal.SIGINT)]
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     assert [signal.getsignal(each) for each in (signal.SIGTERM, signal.SIGINT)] == before
     return log
@@ -94,7 +94,7 @@ def test_a_signal_ends_all_systems_that_serve() -> None:
             await asyncio.gather(*served)
 
     before = signal.getsignal(signal.SIGTERM)
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     assert signal.getsignal(signal.SIGTERM) == before
 

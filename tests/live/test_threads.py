@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import (
     Actor,
@@ -139,7 +139,7 @@ def test_what_stands_in_for_an_actor_that_failed_to_start_uses_no_thread() -> No
                         await ref.ask("x")
         assert len(used) == 1
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
 
 
@@ -242,7 +242,7 @@ def test_a_thread_that_does_not_end_is_said_and_never_runs_beside_on_stopped(
             with pytest.raises(ActorStopped):
                 await blocked
 
-    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     go.set()
     assert not actor.stopped

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import RedisServer, VirtualTime
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry, handler
 from effactor.errors import ActorStopped, AskLost
@@ -178,5 +178,5 @@ def test_a_full_server_takes_the_reply_to_an_ask(start_redis: Callable[..., Redi
             assert not asked.done()
             return await asked
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         assert runner.run(main()) == 1

@@ -16,7 +16,7 @@ import killed_worker
 import pytest
 from killed_worker import Worker, numbers, send
 from redis_servers import RedisServer, VirtualTime
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry
 from effactor.errors import AskLost
@@ -189,7 +189,7 @@ def test_a_server_that_restarts_loses_stored_messages_only_with_its_data(
             return [actor.handled.get_nowait() for _ in range(actor.handled.qsize())]
 
     try:
-        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
             handled = runner.run(main())
     finally:
         server.stop()
@@ -217,5 +217,5 @@ def test_messages_wait_while_the_server_is_gone(server: RedisServer, kind: str) 
             server.start()
             return await asked
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         assert runner.run(main()) == 3

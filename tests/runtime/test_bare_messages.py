@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from worlds import ImpatientLoop, World
+from worlds import FakeClockLoop, World
 
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, handler, pool
 from effactor.errors import ActorStopped, AskTimeout
@@ -78,7 +78,7 @@ def test_an_ask_without_a_limit_waits_for_a_pool_as_long_as_it_takes() -> None:
             ref = await system.spawn(pool(Slow, 1))
             await asyncio.gather(*(ref.ask("busy", timeout=math.inf) for _ in range(2)))
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from common import log
-from worlds import ImpatientLoop, World, in_one_world
+from worlds import FakeClockLoop, World, in_one_world
 
 from effactor import (
     Actor,
@@ -693,7 +693,7 @@ def test_leaving_a_system_by_an_exception_does_not_wait_for_slow_handlers() -> N
 
     with (
         pytest.raises(KeyError, match="body"),
-        asyncio.Runner(loop_factory=ImpatientLoop) as runner,
+        asyncio.Runner(loop_factory=FakeClockLoop) as runner,
     ):
         runner.run(main())
     assert log[-2:] == ["w slept", "w stopped"]

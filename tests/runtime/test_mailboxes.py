@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 from common import Open
-from worlds import ImpatientLoop, World, in_one_world
+from worlds import FakeClockLoop, World, in_one_world
 
 from effactor import (
     Actor,
@@ -913,7 +913,7 @@ def live(body: Callable[[ActorSystem], Any]) -> None:
         async with ActorSystem("live") as system:
             await body(system)
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
 
 

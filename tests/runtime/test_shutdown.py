@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from common import now
 from returns.result import Failure
-from worlds import ImpatientLoop, World, in_one_world
+from worlds import FakeClockLoop, World, in_one_world
 
 from effactor import (
     Actor,
@@ -819,7 +819,7 @@ def test_a_hundred_hops_through_waiting_actors_drain_live() -> None:
             await system.shutdown(timeout=None)
             return sum("passed on" in entry for entry in log)
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         assert runner.run(main()) == 100
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from redis_servers import VirtualTime, new_prefix
-from worlds import ImpatientLoop
+from worlds import FakeClockLoop
 
 from effactor import ActorSystem
 from effactor.errors import AskTimeout, Unencodable
@@ -55,7 +55,7 @@ def run(request: pytest.FixtureRequest) -> Run:
         return await scenario(connect)
 
     def in_a_loop(scenario: Callable[[Connect], Any]) -> Any:
-        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
             return runner.run(body(scenario))
 
     return in_a_loop
@@ -465,5 +465,5 @@ def test_an_agent_gets_what_was_sent_after_the_server_lost_its_group(restorer: s
             await asyncio.sleep(60)
         return heard
 
-    with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         assert runner.run(scenario()) == [list(range(30))]

@@ -229,7 +229,7 @@ class VirtualTime:
         self._connect, _ = redis_clients("VirtualTime", f"unix://{server.path}{options}")
         self.awaited = 0  # replies that the server is about to send
         self.connections = 0  # that were made, or tried
-        self.loop = cast("Any", asyncio.get_running_loop())  # an `ImpatientLoop`
+        self.loop = cast("Any", asyncio.get_running_loop())  # a `FakeClockLoop`
         self.loop.wait_for_others = self._wait
 
     def _wait(self) -> None:

@@ -38,21 +38,21 @@ _LOOK: Final = 1e-6
 """Seconds by which the fake clock advances each time that it is read."""
 
 
-class _ImpatientSelector(hanging.Selector):
+class _FakeClockSelector(hanging.Selector):
     """Never waits for a timer, only for files and threads."""
 
     def select(self, timeout: float | None = None) -> Any:
         return super().select(None if timeout is None else 0)
 
 
-class ImpatientLoop(asyncio.SelectorEventLoop):
+class FakeClockLoop(asyncio.SelectorEventLoop):
     """asyncio's own loop, but a timer that is next fires at once: its clock jumps.
 
     It is a fake clock, so a busy machine makes nothing late: each look at it takes a microsecond.
     """
 
     def __init__(self) -> None:
-        super().__init__(_ImpatientSelector())
+        super().__init__(_FakeClockSelector())
         self._now = 0.0
         loop: Any = self
         loop._clock_resolution = _LOOK / 2  # what rounding may take from a large number
@@ -105,7 +105,7 @@ class Live:
             async with ActorSystem("sim") as system:
                 return await body(system)
 
-        with asyncio.Runner(loop_factory=ImpatientLoop) as runner:
+        with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
             return runner.run(main())
 
 
