@@ -12,7 +12,7 @@ import effactor.programs._structure as structure
 from effactor._declared import declared_fields
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
-from effactor.programs._sending import Timer
+from effactor.programs._timers import Timer
 
 _ABSENT = object()
 
@@ -42,7 +42,7 @@ def _own_names(cls: type[Any]) -> tuple[str, ...] | None:
     """List the fields that are shown although the repr is another one."""
     if issubclass(cls, ActorRef):
         return ("path",)
-    if issubclass(cls, structure.Node):
+    if issubclass(cls, structure.ProgramNode):
         return tuple(n for base in cls.__mro__ for n in base.__dict__.get("__slots__", ()))
     if issubclass(cls, Timer):
         return ("message", "ref", "delay")

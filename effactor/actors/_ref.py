@@ -390,7 +390,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         options: SendOptions | None = None,
     ) -> Program[programs.Replies[Any, Any], AskFailed]:
         """Return `free_ask_stream(ref, message)`."""
-        from effactor.programs._replies import free_ask_stream
+        from effactor.programs._streamed_replies import free_ask_stream
 
         return free_ask_stream(self, message, timeout=timeout, credits=credits, options=options)
 
@@ -509,6 +509,6 @@ class Unbound:
 
 
 # Placed last: operations need ActorRef only for their annotations.
-import effactor.programs._lifecycle as lifecycle  # noqa: E402
 import effactor.programs._operation as arguments  # noqa: E402
 import effactor.programs._sending as sending  # noqa: E402
+import effactor.programs._spawn_stop_join as lifecycle  # noqa: E402

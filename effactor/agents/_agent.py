@@ -28,9 +28,9 @@ from effactor.agents._events import (
 )
 from effactor.agents._task import Assignment, Out, Task, TaskResult
 from effactor.errors import Failed
-from effactor.programs._environment import free_call
+from effactor.programs._call import free_call
 from effactor.programs._program import Program
-from effactor.programs._retries import checked_schedule
+from effactor.programs._retries_and_timeouts import checked_schedule
 from effactor.programs._structure import is_program
 from effactor.schedules._schedule import Schedule
 

@@ -23,7 +23,7 @@ from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor.flow._flow import Flow
 from effactor.programs._structure import is_program
-from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

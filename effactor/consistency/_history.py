@@ -30,11 +30,11 @@ from effactor.errors import (
 )
 from effactor.programs._conversions import from_result
 from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now
-from effactor.programs._lifecycle import free_self
 from effactor.programs._program import Program
 from effactor.programs._sending import free_ask
+from effactor.programs._spawn_stop_join import free_self
 from effactor.programs._structure import a_program
+from effactor.programs._time_random_log import free_now
 from effactor.programs._typevars import A, E, F, M, R
 
 Outcome = Literal["ok", "fail", "info"]

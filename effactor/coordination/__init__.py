@@ -16,7 +16,8 @@ They are handles, compared by identity. The interpreter keeps their contents, so
 every new system, simulation and dry run.
 """
 
-from effactor.coordination._handle import Deferred, Semaphore
+from effactor.coordination._deferred import Deferred
 from effactor.coordination._queue import Queue
+from effactor.coordination._semaphore import Semaphore
 
 __all__ = ["Deferred", "Queue", "Semaphore"]

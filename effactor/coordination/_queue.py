@@ -19,14 +19,14 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
-from effactor.coordination._handle import Handle, W
+from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, Composite, Map, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 
-class Entry(NamedTuple):
+class QueueEntry(NamedTuple):
     """One item on its way through a queue. Serials differ, so a comparison never reaches the item.
 
     Attributes:
@@ -57,7 +57,7 @@ class QueueRules(Generic[W]):
         """Begin empty; a *capacity* of None is no limit."""
         self._capacity: int | None = capacity
         self._serial: int = 0
-        self.items: list[Entry] | deque[Entry] = [] if by_priority else deque()
+        self.items: list[QueueEntry] | deque[QueueEntry] = [] if by_priority else deque()
         self.getters: OrderedDict[W, None] = OrderedDict()
         self.putters: OrderedDict[W, tuple[Any, float]] = OrderedDict()
         self.joiners: OrderedDict[W, None] = OrderedDict()
@@ -73,17 +73,17 @@ class QueueRules(Generic[W]):
         """Whether every item that was put is finished."""
         return not self.items and not self.in_hand
 
-    def put(self, item: Any, priority: float) -> Entry:
+    def put(self, item: Any, priority: float) -> QueueEntry:
         """Put an item in; there must be room."""
         self._serial += 1
-        entry = Entry(priority, self._serial, item)
+        entry = QueueEntry(priority, self._serial, item)
         if isinstance(self.items, list):
             heappush(self.items, entry)
         else:
             self.items.append(entry)
         return entry
 
-    def take(self) -> Entry:
+    def take(self) -> QueueEntry:
         """Take the next item; there must be one."""
         self.in_hand += 1
         return heappop(self.items) if isinstance(self.items, list) else self.items.popleft()
@@ -95,7 +95,7 @@ class QueueRules(Generic[W]):
         self.in_hand -= 1
         return True
 
-    def give_back(self, entry: Entry) -> None:
+    def give_back(self, entry: QueueEntry) -> None:
         """Return an item to its place, because its receiver was interrupted.
 
         The queue may hold more than its capacity for a while.
@@ -106,7 +106,7 @@ class QueueRules(Generic[W]):
         else:
             insort(self.items, entry)
 
-    def revoke(self, entry: Entry) -> bool:
+    def revoke(self, entry: QueueEntry) -> bool:
         """Remove an item, because its `put` was interrupted while it waited."""
         if entry not in self.items:
             return False
@@ -119,7 +119,7 @@ class QueueRules(Generic[W]):
         """List the lines of those who wait."""
         return self.getters, self.putters, self.joiners
 
-    def settle(self) -> Iterator[tuple[W, Entry | None]]:
+    def settle(self) -> Iterator[tuple[W, QueueEntry | None]]:
         """Serve those who can be served now.
 
         Yields:
@@ -141,7 +141,7 @@ class QueueRules(Generic[W]):
 
 
 @final
-class Queue(Handle, Generic[A]):
+class Queue(CoordinationHandle, Generic[A]):
     """A queue: some programs put items, others get them.
 
     Programs and actors can share it. It is empty at the start of each system, simulation and dry

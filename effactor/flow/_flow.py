@@ -17,7 +17,7 @@ from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.programs._program import Program
-from effactor.programs._retries import checked_schedule
+from effactor.programs._retries_and_timeouts import checked_schedule
 from effactor.schedules._schedule import Schedule
 
 I2 = TypeVar("I2")

@@ -25,21 +25,22 @@ import effactor.flow._nodes as nodes
 import effactor.programs._parallel as parallel
 from effactor._quoting import quoted
 from effactor.agents._task import Task, a_result
-from effactor.coordination._handle import Semaphore
 from effactor.coordination._queue import Queue
+from effactor.coordination._semaphore import Semaphore
 from effactor.errors import BranchesFailed, Failed, HandlerFailed
 from effactor.flow._flow import Flow, is_flow
 from effactor.flow.quorum import QuorumResult
+from effactor.programs._call import Call
 from effactor.programs._conversions import from_result
 from effactor.programs._do import Do, program
-from effactor.programs._environment import Call, free_log
 from effactor.programs._exits import Cancellation
 from effactor.programs._names import name_of_function
 from effactor.programs._program import Fail, FlatMap, Lash, Map, Named, Program, Pure, Refine, fail
 from effactor.programs._resources import bracket
-from effactor.programs._retries import Retry, TimedOut
+from effactor.programs._retries_and_timeouts import Retry, TimedOut
 from effactor.programs._sending import AskEphemeral
 from effactor.programs._structure import FunctionValue, fields, is_program, slotted
+from effactor.programs._time_random_log import free_log
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -8,32 +8,24 @@ retries are in `effactor.schedules`, and queues and semaphores in `effactor.coor
 from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, pure
 
 # isort: split
-from effactor.programs._conversions import catch, from_io_result, from_maybe, from_result
+from effactor.programs._again import Again
+from effactor.programs._buggify import buggify
+from effactor.programs._call import Call, free_call, step_key
+from effactor.programs._catch import catch
+from effactor.programs._conversions import from_io_result, from_maybe, from_result
 from effactor.programs._do import Do, program
 from effactor.programs._effects import Effect, Handling, handle, on, perform
-from effactor.programs._environment import (
-    Again,
-    Call,
-    Log,
-    Now,
-    Patched,
-    Random,
-    Signal,
-    Sleep,
-    Uuid,
-    buggify,
-    free_call,
-    free_log,
-    free_now,
-    free_patched,
-    free_random,
-    free_signal,
-    free_sleep,
-    free_uuid,
-    step_key,
-)
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._lifecycle import (
+from effactor.programs._fork_and_join import Fiber
+from effactor.programs._operation import Operation
+from effactor.programs._parallel import Quorum, gather, never, traverse
+from effactor.programs._patched import Patched, free_patched
+from effactor.programs._resources import acquire_release, bracket, scoped
+from effactor.programs._retries_and_timeouts import every
+from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
+from effactor.programs._services import Needs, provide, service
+from effactor.programs._signals import Signal, free_signal
+from effactor.programs._spawn_stop_join import (
     Join,
     Lookup,
     Self,
@@ -49,26 +41,22 @@ from effactor.programs._lifecycle import (
     free_unwatch,
     free_watch,
 )
-from effactor.programs._operation import Operation
-from effactor.programs._parallel import Fiber, Quorum, gather, never, traverse
-from effactor.programs._replies import AskStream, Replies, free_ask_stream
-from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._retries import every
-from effactor.programs._sending import (
-    Ask,
-    AskEphemeral,
-    Tell,
-    Timer,
-    become,
-    free_ask,
-    free_tell,
-    schedule_once,
-    stash,
-    unbecome,
-    unstash_all,
+from effactor.programs._stash_and_become import become, stash, unbecome, unstash_all
+from effactor.programs._streamed_replies import AskStream, Replies, free_ask_stream
+from effactor.programs._time_random_log import (
+    Log,
+    Now,
+    Random,
+    Sleep,
+    Uuid,
+    free_log,
+    free_now,
+    free_random,
+    free_sleep,
+    free_uuid,
 )
-from effactor.programs._services import Needs, provide, service
-from effactor.programs._variadic import at_least, first_success, race, zip_
+from effactor.programs._timers import Timer, schedule_once
+from effactor.programs._zip_and_race import at_least, first_success, race, zip_
 
 Free = Program
 

@@ -51,7 +51,7 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
             else 'not a generator function: it needs at least one "yield from"'
         )
         raise TypeError(f"@program: {name} is {kind}")
-    body = _Body(generator_function)
+    body = _BlockFunction(generator_function)
 
     @functools.wraps(function)
     def make(*args: P.args, **kwargs: P.kwargs) -> Program[A, E, F]:
@@ -63,7 +63,7 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
     return make
 
 
-class _Body:
+class _BlockFunction:
     """The generator function behind a decorated name; it pickles as that name."""
 
     __slots__ = ("__qualname__", "__weakref__", "function")
@@ -93,6 +93,6 @@ def _find(module: ModuleType, qualname: str) -> object:
     return getattr(found, "__effactor_program__", None)
 
 
-def _load(module: str, qualname: str) -> _Body:
+def _load(module: str, qualname: str) -> _BlockFunction:
     __import__(module)
-    return cast("_Body", _find(sys.modules[module], qualname))
+    return cast("_BlockFunction", _find(sys.modules[module], qualname))

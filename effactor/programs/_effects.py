@@ -98,7 +98,7 @@ def perform(effect: object) -> Program[Any, Any, Any]:
 Table = tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 
 
-class Shared(structure.FunctionValue):
+class PartialHandler(structure.FunctionValue):
     """A handler function that handles only some effects of its class.
 
     So one `handle` may have several of them, which are combined.
@@ -110,12 +110,12 @@ class Shared(structure.FunctionValue):
         """Return the result of the effect."""
         raise NotImplementedError
 
-    def joined(self, other: Any) -> Shared:
+    def joined(self, other: Any) -> PartialHandler:
         """Combine two functions."""
         raise NotImplementedError
 
 
-class Entry(Protocol[F_co, E_co, G_co]):
+class HandlerEntry(Protocol[F_co, E_co, G_co]):
     """The type by which `handle` takes each of six handlers or more.
 
     It is covariant in the effects, so that type checkers unite those of all handlers.
@@ -159,7 +159,7 @@ class Handling(structure.FunctionValue, Generic[F_contra, E_co, G_co]):
 
 
 @structure.slotted
-class Handler(Generic[F, R]):
+class HandlerBuilder(Generic[F, R]):
     """The middle step of `handle(Effect)(function)(program)` and of `on(Effect)(function)`."""
 
     where: str
@@ -227,7 +227,7 @@ def effect_class(where: str, effect: Any) -> type[Any]:
     return effect
 
 
-def on(effect: type[Answerable[F, R]]) -> Handler[F, R]:
+def on(effect: type[Answerable[F, R]]) -> HandlerBuilder[F, R]:
     """Create a handler for `handle`, as in `handle(on(Sql)(f), ...)(program)`.
 
     Args:
@@ -240,7 +240,7 @@ def on(effect: type[Answerable[F, R]]) -> Handler[F, R]:
     Raises:
         TypeError: If *effect* is not a class of effects or operations.
     """
-    return Handler("on", effect_class("on", effect))
+    return HandlerBuilder("on", effect_class("on", effect))
 
 
 G = TypeVar("G")
@@ -252,11 +252,11 @@ G5 = TypeVar("G5")
 
 
 # There are four overloads for two to five handlers, for the reasons that `race` gives. Six and
-# more are an `Entry` each: pyright unites their effects, and mypy takes a common base, which may be
-# all effects. mypy needs the last overload where the result is to handle fewer effects than these.
+# more are a `HandlerEntry` each: pyright unites their effects, and mypy takes a common base, which
+# may be all effects. mypy needs the last overload where the result is to handle fewer effects.
 # pyright: reportInvalidTypeVarUse=false
 @overload
-def handle(effect: type[Answerable[F, R]], /) -> Handler[F, R]: ...
+def handle(effect: type[Answerable[F, R]], /) -> HandlerBuilder[F, R]: ...
 @overload
 def handle(entry: Handling[F1, E1, G1], /) -> Handling[F1, E1, G1]: ...
 @overload
@@ -296,7 +296,9 @@ def handle(
     /,
 ) -> Handling[F1 | F2 | F3 | F4 | F5, E1 | E2 | E3 | E4 | E5, G1 | G2 | G3 | G4 | G5]: ...
 @overload
-def handle(entry: Entry[F, E, G], /, *entries: Entry[F, E, G]) -> Handling[F, E, G]: ...
+def handle(
+    entry: HandlerEntry[F, E, G], /, *entries: HandlerEntry[F, E, G]
+) -> Handling[F, E, G]: ...
 @overload
 def handle(entry: Handling[Any, E, G], /, *entries: Handling[Any, E, G]) -> Handling[Any, E, G]: ...
 def handle(*entries: Any) -> Any:
@@ -333,7 +335,7 @@ def handle(*entries: Any) -> Any:
         TypeError: If an entry has a wrong type, or an earlier entry handles all its effects.
     """
     if len(entries) == 1 and not (_is_handling(entries[0]) or _is_unfinished(entries[0])):
-        one: Handler[Any, Any] = Handler("handle", effect_class("handle", entries[0]))
+        one: HandlerBuilder[Any, Any] = HandlerBuilder("handle", effect_class("handle", entries[0]))
         return one
     if not entries:
         raise TypeError(
@@ -353,9 +355,9 @@ def _is_handling(value: object) -> TypeIs[Handling[Any, Any, Any]]:
     return isinstance(value, Handling)
 
 
-def _is_unfinished(value: object) -> TypeIs[Handler[Any, Any]]:
+def _is_unfinished(value: object) -> TypeIs[HandlerBuilder[Any, Any]]:
     """Return whether *value* is a handler that has no function yet: `on(Sql)`."""
-    return isinstance(value, Handler)
+    return isinstance(value, HandlerBuilder)
 
 
 def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
@@ -382,7 +384,7 @@ def _function_beside(
     for known, other in table.items():
         if not issubclass(effect, known):
             continue
-        if isinstance(other, Shared) and type(other) is type(function):
+        if isinstance(other, PartialHandler) and type(other) is type(function):
             return other.joined(function)
         name = effect.__name__
         if effect is known:

@@ -51,7 +51,7 @@ class Step(Generic[E_co, F_co]):
         raise NotImplementedError
 
 
-class Program(structure.Node, ResultLikeProgram[A_co, E_co, F_co]):
+class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
     """A workflow as a value: it returns an `A`, may fail with an `E`, and needs the effects `F`.
 
     Building a program does nothing. Interpreters run it on live actors, simulate it or trace it. A
@@ -650,8 +650,8 @@ def fail(error: E) -> Program[Never, E]:
 
 
 # At the end, because these modules need `Program`; see the package's `__init__`.
-import effactor.programs._retries as retries  # noqa: E402
+import effactor.programs._retries_and_timeouts as retries  # noqa: E402
 from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
-from effactor.programs._parallel import Fork  # noqa: E402
+from effactor.programs._fork_and_join import Fork  # noqa: E402
 from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
-from effactor.programs._retries import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402
+from effactor.programs._retries_and_timeouts import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402

@@ -1,27 +1,23 @@
-"""Operations on messages: ask, tell, send later, stash, and change the handlers.
-
-The names `stash` and `become` come from Akka.
-"""
+"""Operations that send a message: ask and tell."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Never, final, overload
+from typing import TYPE_CHECKING, Any, final, overload
 
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import number, waiting_time
+from effactor._arguments import waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor.actors._behavior_builder import check_become, names_of
 from effactor.actors._envelope import Asking, SendOptions
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed
 from effactor.programs._operation import Operation, R_co, a_ref, check_options, is_callable
 from effactor.programs._program import Program
-from effactor.programs._typevars import A_co, E, E_co, In, M, Out, R
+from effactor.programs._typevars import E, E_co, In, M, Out, R
 
 if TYPE_CHECKING:
     from effactor import actors
@@ -176,188 +172,3 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
     if options is not None:
         check_options("free_tell", options)
     return Tell(ref, message, options)
-
-
-@final
-@structure.slotted
-class Timer:
-    """A timer of `schedule_once`, which can be cancelled. Timers are compared by identity.
-
-    Attributes:
-        delay: The delay, in seconds.
-        ref: The receiver.
-        message: The message.
-    """
-
-    # What is left of it, and to whom it belongs, only the interpreter knows.
-
-    delay: float
-    ref: ActorRef[Any]
-    message: Any
-
-    def cancel(self) -> Program[bool]:
-        """Cancel the timer, so that the message is not sent.
-
-        Returns:
-            A program that returns True if the timer was active, else False.
-        """
-        return CancelTimer(self)
-
-    @override
-    def __repr__(self) -> str:
-        return f"<Timer of {quoted(self.message)} to {self.ref.path} after {self.delay:g} s>"
-
-    @override
-    def __reduce__(self) -> Never:
-        raise TypeError(
-            f"{self!r} cannot be pickled, because it runs in this process; let an actor keep it"
-        )
-
-
-@structure.slotted
-class ScheduleOnce(Operation[A_co]):
-    """Send a message to an actor after a delay, and return the `Timer`."""
-
-    delay: float
-    ref: ActorRef[Any]
-    message: Any
-
-    @override
-    def describe(self) -> str:
-        return f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
-
-
-@structure.slotted
-class CancelTimer(Operation[A_co]):
-    """Cancel a timer, and return whether it was active."""
-
-    timer: Timer
-
-    @override
-    def describe(self) -> str:
-        return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
-
-
-def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
-    """Send a message to an actor after a delay. The program continues at once.
-
-    The timer belongs to the actor that runs the program. It continues after the end of the handler,
-    and is cancelled when the actor restarts, stops or crashes. Outside of an actor, the timer
-    belongs to the system and is cancelled at shutdown.
-
-    Args:
-        delay: Seconds, at least 0.
-        ref: The receiver. If it has stopped by then, the message is a dead letter.
-        message: The message. Its sender is the actor or run that called `schedule_once`.
-
-    Returns:
-        A program that returns the timer.
-
-    Raises:
-        ValueError: If *delay* is negative or not finite.
-    """
-    number("schedule_once", "delay", delay)
-    a_ref("schedule_once", ref)
-    return ScheduleOnce(delay, ref, message)
-
-
-@final
-class Stash(Operation[None]):
-    """Stash the current message."""
-
-    __slots__ = ()
-
-
-@final
-class UnstashAll(Operation[A_co]):
-    """Return the stashed messages to the mailbox."""
-
-    __slots__ = ()
-
-
-@structure.slotted
-class Become(Operation[A_co]):
-    """Replace the actor's handlers."""
-
-    handlers: tuple[Callable[[Any], Any], ...]
-
-    @override
-    def describe(self) -> str:
-        return f"become {', '.join(names_of(self.handlers))}"
-
-
-@final
-class Unbecome(Operation[A_co]):
-    """Restore the handlers of the actor's class."""
-
-    __slots__ = ()
-
-
-def stash() -> Program[Any]:
-    """Stash the current message: it is handled again after `unstash_all`.
-
-    Use it in a handler that returns a program: `return stash()`, or `yield from stash()` in a
-    do-block. The rest of the program still runs, but its result is not sent as a reply. An ask
-    continues to wait, and its timeout still applies. After `unstash_all`, the message is handled
-    from the beginning. A second `stash()` for the same message has no effect.
-
-    If the program fails or raises after `stash()`, the ask gets this error and the message is not
-    stashed. A restart returns stashed messages to the front of the mailbox. When the actor stops,
-    their asks fail with `ActorStopped` and messages sent with `tell` become dead letters. The
-    number of stashed messages is not limited.
-
-    Returns:
-        A program that returns None. Its type is Any, so that every handler can return it. It raises
-        `RuntimeError` if no program is handling a message: in a run, in `on_started` and the like,
-        and in `self.context.run_free`. An `async def` handler must return the program instead.
-    """
-    return Stash()
-
-
-def unstash_all() -> Program[int]:
-    """Return all stashed messages to the front of the mailbox, in their original order.
-
-    A message that the current handler stashes is not included, because it is stashed when the
-    handler's program has ended.
-
-    Returns:
-        A program that returns the number of these messages. Asks that have timed out are removed
-        and not counted. It raises `RuntimeError` outside of an actor.
-    """
-    return UnstashAll()
-
-
-def become(*handlers: Callable[[Any], Any]) -> Program[None]:
-    """Replace the actor's handlers by *handlers*, from the next message on.
-
-    They replace all handlers, including `on_receive` and those of an earlier `become`. `unbecome`
-    restores the handlers of the class. Messages without a handler among *handlers* are unhandled.
-    The new handlers also get messages that are already in the mailbox. A restart restores the
-    handlers of the class.
-
-    Args:
-        handlers: Functions of one message, usually bound methods such as `self.locked`. They may be
-            `def`, `async def`, programs or async generators. The annotation of the message defines
-            the message type, as for `@handler`. A function without an annotation, or with `object`
-            or `Any`, handles all other messages.
-
-    Returns:
-        A program that returns None. It also works in `on_started`. It raises `RuntimeError` outside
-        of an actor, or if a handler is a method of another actor.
-
-    Raises:
-        TypeError: If no handler is given, one is not a function of one message, two handle the same
-            type, or one returns another type than its message declares.
-    """
-    check_become(handlers)
-    return Become(handlers)
-
-
-def unbecome() -> Program[None]:
-    """Restore the handlers of the actor's class, from the next message on.
-
-    Returns:
-        A program that returns None. Without an earlier `become` it has no effect. It raises
-        `RuntimeError` outside of an actor.
-    """
-    return Unbecome()

@@ -16,7 +16,7 @@ from typing_extensions import TypeIs, TypeVar, override
 import effactor.programs._structure as structure
 from effactor._arguments import check_type
 from effactor._quoting import quoted
-from effactor.programs._effects import Effect, Handling, Perform, Shared
+from effactor.programs._effects import Effect, Handling, PartialHandler, Perform
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program
@@ -66,7 +66,7 @@ class AbstractClass(Protocol[S_co]):
 
 
 @structure.slotted
-class Provided(Shared):
+class Provided(PartialHandler):
     """The handler of `Needs` that has these *offers*: pairs of class and implementation.
 
     The class is None where the implementation may stand for all that it is.

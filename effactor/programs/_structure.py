@@ -159,7 +159,7 @@ def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseEx
     return classes
 
 
-class Node:
+class ProgramNode:
     """Base class of what is compared, hashed, pickled and written by its fields.
 
     It is the first base of `Program`, because Python walks the chain of first bases when it frees
@@ -196,7 +196,7 @@ class Node:
         return render(self)
 
 
-class FunctionValue(Node):
+class FunctionValue(ProgramNode):
     """Base class of callable objects that are compared, hashed and pickled by their fields."""
 
     __slots__ = ()
@@ -256,7 +256,7 @@ def _children_first(root: object) -> Iterator[Any]:
         node = work.pop()
         if id(node) in done:
             continue
-        missing = [it for it in _leaves(node) if isinstance(it, Node) and id(it) not in done]
+        missing = [it for it in _leaves(node) if isinstance(it, ProgramNode) and id(it) not in done]
         if missing:
             work += [node, *missing]
         else:
@@ -278,13 +278,13 @@ def equal(left: object, right: object) -> bool:
         a, b = work.pop()
         if a is b or (id(a), id(b)) in compared:
             continue
-        if isinstance(a, Node) and type(a) is type(b):
+        if isinstance(a, ProgramNode) and type(a) is type(b):
             compared.add((id(a), id(b)))
             leaves, others = _leaves(a), _leaves(b)
             if len(leaves) != len(others):
                 return False
             work += zip(leaves, others, strict=True)
-        elif isinstance(a, Node) or isinstance(b, Node) or a != b:
+        elif isinstance(a, ProgramNode) or isinstance(b, ProgramNode) or a != b:
             return False
     return True
 
@@ -306,7 +306,7 @@ def _replaced(value: Any, replace: Callable[[Any], Any], *, is_field: bool = Tru
 
 
 def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
-    """Build a tree from the class and the fields of each node, which `Node.__reduce__` lists."""
+    """Build a tree from the class and the fields of each node, which `__reduce__` lists."""
     nodes: list[Any] = []
     for cls, state in entries:
         node = cls.__new__(cls)
@@ -348,7 +348,7 @@ def render(root: object) -> str:
         if _is_tuple(value):
             inside = ", ".join(one(part, depth) for part in value)
             return f"({inside}{',' if len(value) == 1 else ''})"
-        if not isinstance(value, Node):
+        if not isinstance(value, ProgramNode):
             is_function = callable(value) and not isinstance(value, type)
             return function_name(value) if is_function else quoted(value)
         if not next(budget, 0) or depth >= _REPR_DEPTH:

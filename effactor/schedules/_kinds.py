@@ -235,7 +235,7 @@ class Combined(Schedule[Any]):
 
 
 @dataclass(frozen=True, slots=True)
-class Both(Combined):
+class AllOf(Combined):
     """Continue while all parts continue, after the longest delay."""
 
     @override
@@ -260,12 +260,12 @@ class Both(Combined):
     @override
     def __repr__(self) -> str:
         return " & ".join(
-            f"({part!r})" if isinstance(part, Either) else repr(part) for part in self.parts
+            f"({part!r})" if isinstance(part, AnyOf) else repr(part) for part in self.parts
         )
 
 
 @dataclass(frozen=True, slots=True)
-class Either(Combined):
+class AnyOf(Combined):
     """Continue while one part continues, after the shortest delay.
 
     A part that is over stays so. The state has the number and the state of each part
@@ -325,7 +325,7 @@ class InTurn(Combined):
 
 def called_on(schedule: Schedule[Any]) -> str:
     """Write a schedule so that a method can be called on it."""
-    return f"({schedule!r})" if isinstance(schedule, Both | Either) else repr(schedule)
+    return f"({schedule!r})" if isinstance(schedule, AllOf | AnyOf) else repr(schedule)
 
 
 def combined(

@@ -105,7 +105,7 @@ class Schedule(Generic[In_contra]):
     def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while both schedules continue, after the longer delay."""
-        return combined(Both, self, other, "&")
+        return combined(AllOf, self, other, "&")
 
     def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Type `other & self` for type checkers."""
@@ -117,7 +117,7 @@ class Schedule(Generic[In_contra]):
     def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while one of the schedules continues, after the shorter delay."""
-        return combined(Either, self, other, "|")
+        return combined(AnyOf, self, other, "|")
 
     def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Type `other | self` for type checkers."""
@@ -259,4 +259,4 @@ def _each(argument: str, value: Any) -> Iterable[Any]:
 
 
 # At the end, because these classes need `Schedule`; see the package's `__init__`.
-from effactor.schedules._kinds import Both, Either, InTurn, UpTo, While, combined  # noqa: E402
+from effactor.schedules._kinds import AllOf, AnyOf, InTurn, UpTo, While, combined  # noqa: E402

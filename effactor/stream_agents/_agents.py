@@ -33,7 +33,7 @@ from typing_extensions import override
 from effactor._arguments import check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
-from effactor.programs._environment import free_call
+from effactor.programs._call import free_call
 from effactor.programs._program import Program
 from effactor.programs._typevars import R, V
 from effactor.stream_agents._attempts import Attempts

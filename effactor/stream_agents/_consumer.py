@@ -53,8 +53,8 @@ from effactor.stream_agents._replies import OpenAsks
 from effactor.stream_agents._timed_stores import TICK, UNKNOWN, keep_time
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Subscription
-from effactor_interpreters.fibers.signals import DEFECT, INTERRUPT
-from effactor_interpreters.fibers.spans import Span
+from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
+from effactor_interpreters.fibers.spans import CurrentSpan
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
 
 if TYPE_CHECKING:
@@ -256,7 +256,7 @@ class EventConsumer:
         if carrier.tracer is not None and self.source != TICK:
             carried = getattr(batch.messages[number], "carried", None)
             parent = carrier.continued(batch.headers_of(number), carried)[carrier.tracer.variable]
-            event.span = Span(carrier.tracer, f"process {batch.topic}", "CONSUMER", parent)
+            event.span = CurrentSpan(carrier.tracer, f"process {batch.topic}", "CONSUMER", parent)
         self.event = event
         self._events.append(event)
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._timed_stores import EventTiming, TimedStore, Windowed
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.fibers.spans import Span
+    from effactor_interpreters.fibers.spans import CurrentSpan
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -40,7 +40,7 @@ class EventAttempt:
     consumer: EventConsumer
     number: int  # of its last event in the consumer
     has_failed: bool = False
-    span: Span | None = None  # of OpenTelemetry
+    span: CurrentSpan | None = None  # of OpenTelemetry
     outer: EventAttempt | None = (
         None  # the event of an agent, inside which another stream has this one
     )

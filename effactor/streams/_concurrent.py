@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from typing_extensions import override
 
 from effactor.programs._do import Do, program
-from effactor.programs._environment import free_sleep
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import a_program, slotted
+from effactor.programs._time_random_log import free_sleep
 from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._steps import After, Applying, one_by_one
 from effactor.streams._stream import (
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
     from effactor.programs._exits import Exit
-    from effactor.programs._parallel import Fiber
+    from effactor.programs._fork_and_join import Fiber
 
 
 class _Progress(NamedTuple):

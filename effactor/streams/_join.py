@@ -34,9 +34,9 @@ from typing_extensions import TypeVar, override
 from effactor._arguments import check_choice, number
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
-from effactor.programs._environment import free_now, free_sleep
 from effactor.programs._operation import InternalOperation
 from effactor.programs._structure import slotted
+from effactor.programs._time_random_log import free_now, free_sleep
 from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._concurrent import Forks, Merge
 from effactor.streams._event_time import LONGEST, Field, moment, part_of

@@ -12,8 +12,8 @@ from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.coordination._queue import Queue
+from effactor.programs._call import free_call
 from effactor.programs._do import Do, program
-from effactor.programs._environment import free_call
 from effactor.programs._program import Composite, Program
 from effactor.programs._sending import free_tell
 from effactor.programs._structure import is_program, slotted

@@ -15,7 +15,7 @@ from effactor.programs._do import Do, program
 from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
-from effactor.programs._replies import CREDITS, free_ask_stream
+from effactor.programs._streamed_replies import CREDITS, free_ask_stream
 from effactor.programs._structure import slotted
 from effactor.programs._typevars import A, E, M
 from effactor.streams._concurrent import Throttle
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
-    from effactor.programs._replies import Replies as Handle
+    from effactor.programs._streamed_replies import Replies as Handle
 
 
 def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:

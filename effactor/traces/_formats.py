@@ -1,4 +1,4 @@
-"""Write a trace as text, JSON, a Mermaid sequence diagram or HTML.
+"""Write a trace as JSON, a Mermaid sequence diagram or HTML. `_tree` writes it as text.
 
 Mermaid's lexer gives a meaning to more characters than its manual lists: `;` and
 `#` end a text, `%%{` anywhere is a directive, `<br>` and a backslash with an n
@@ -15,7 +15,7 @@ from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from html import escape
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
 from returns.primitives.container import BaseContainer
@@ -24,99 +24,14 @@ from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line, printable
 from effactor.programs._names import shown
 from effactor.traces._canonical import canonical
-from effactor.traces._record import made_by, seconds, sentence
+from effactor.traces._record import made_by, sentence
+from effactor.traces._tree import OUTCOME_KINDS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
-
-
-class _TreeLine(NamedTuple):
-    depth: int  # 0 is right below the title
-    text: str
-
-
-def _with_branches(lines: Sequence[_TreeLine]) -> list[str]:
-    """Draw the lines of a tree, in which a parent comes before its children."""
-    # The tree is drawn from the bottom, because only the later lines say if a branch continues.
-    drawn: list[str] = []
-    continues: list[bool] = []  # for each depth
-    for depth, text in reversed(lines):
-        while len(continues) <= depth:
-            continues.append(False)
-        indent = "".join("│  " if is_open else "   " for is_open in continues[:depth])
-        branch = "├─" if continues[depth] else "└─"
-        drawn.append(f"{indent}{branch} {text}")
-        continues[depth] = True
-        del continues[depth + 1 :]
-    drawn.reverse()
-    return drawn
-
-
-_TEXT_WIDTH: Final = 160  # of a line, without its branches
-
-_OUTCOMES: Final = frozenset({"reply", "started", "failure"})
-
-
-def to_text(records: Sequence[TraceRecord]) -> str:
-    """Write records as a tree.
-
-    Returns:
-        The participant that acts, and a branch for each of its operations. What
-        happened inside a `named` program, and an outcome that comes at once, are
-        branches of these. With several participants each line begins with the one
-        that acts.
-    """
-    if not records:
-        return "(nothing happened)"
-    actors = {record.source for record in records if record.kind not in _OUTCOMES}
-    has_one_actor = len(actors) == 1
-    title = actors.pop() if has_one_actor else f"{len(records)} records"
-    lines = _tree_lines(records, with_sources=not has_one_actor)
-    return "\n".join([title, *_with_branches(lines)])
-
-
-def _tree_lines(records: Iterable[TraceRecord], *, with_sources: bool) -> list[_TreeLine]:
-    lines: list[_TreeLine] = []
-    within: tuple[str, ...] = ()
-    clock = 0.0
-    previous: TraceRecord | None = None
-    for record in records:
-        # Each `named` program that the previous record was not inside of gets a line.
-        for depth, name in enumerate(record.within):
-            if record.within[: depth + 1] != within[: depth + 1]:
-                lines.append(_TreeLine(depth, name))
-        within = record.within
-        depth = len(within)
-        text = sentence(record)
-        if _answers(previous, record):
-            depth += 1
-        else:
-            if with_sources:
-                text = f"{record.source}: {text}"
-            if record.kind in _OUTCOMES and record.target != record.source:
-                text += f" to {record.target}"
-        text = one_line(text, _TEXT_WIDTH)
-        if record.time != clock:
-            text += f"   at {seconds(record.time)}"
-            clock = record.time
-        lines.append(_TreeLine(depth, text))
-        previous = record
-    return lines
-
-
-def _answers(before: TraceRecord | None, record: TraceRecord) -> bool:
-    """Return whether *record* is the outcome of the operation right before it."""
-    return (
-        before is not None
-        and record.kind in _OUTCOMES
-        and before.kind not in _OUTCOMES
-        and before.source == record.target
-        and before.target == record.source
-        and before.within == record.within
-    )
 
 
 _MAX_JSON_DEPTH: Final = 40
@@ -356,7 +271,7 @@ def sequence(records: Sequence[TraceRecord]) -> str:
         if start == end:
             parts.append(f'<circle class="c" cx="{start:.1f}" cy="{y - 8:.1f}" r="3"/>')
         else:
-            kind = "d" if record.kind in _OUTCOMES else "l"
+            kind = "d" if record.kind in OUTCOME_KINDS else "l"
             parts.append(_svg_line(f'class="{kind}" marker-end="url(#a)"', start, y, end, y))
         parts.append("</g>")
     if len(records) > len(drawn):

@@ -11,6 +11,7 @@ from typing_extensions import override
 import effactor.traces._formats as formats
 from effactor.programs._exits import Exit
 from effactor.traces._record import TraceRecord
+from effactor.traces._tree import to_text
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -42,7 +43,7 @@ class Trace:
         Returns:
             A line for each record.
         """
-        return formats.to_text(self.records)
+        return to_text(self.records)
 
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.

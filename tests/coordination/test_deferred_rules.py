@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from effactor import FailedWith, Succeeded
-from effactor.coordination._handle import DeferredRules
+from effactor.coordination._deferred import DeferredRules
 
 
 def test_only_the_first_completion_of_a_deferred_counts() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from effactor.coordination._queue import Entry, QueueRules
+from effactor.coordination._queue import QueueEntry, QueueRules
 
 Job = tuple[float, int]  # priority and number: what is taken first is smallest
 
@@ -35,8 +35,8 @@ class Queues(RuleBasedStateMachine):
         self.put_in: list[Any] = []
         self.revoked: list[Any] = []
         # Who was served, as the rules say.
-        self.got: dict[int, Entry] = {}
-        self.let_in: dict[int, Entry] = {}
+        self.got: dict[int, QueueEntry] = {}
+        self.let_in: dict[int, QueueEntry] = {}
 
     @initialize(capacity=st.none() | st.integers(1, 3), by_priority=st.booleans())
     def begin(self, capacity: int | None, by_priority: bool) -> None:

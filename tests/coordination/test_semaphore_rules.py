@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from effactor.coordination._handle import SemaphoreRules
+from effactor.coordination._semaphore import SemaphoreRules
 
 
 class Semaphores(RuleBasedStateMachine):

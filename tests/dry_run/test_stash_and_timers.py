@@ -10,7 +10,8 @@ from common import Tick
 from effactor import ActorRef, Do, Succeeded, free_now, free_sleep, program
 from effactor.interpreters import dry_run
 from effactor.programs import schedule_once, stash, unstash_all
-from effactor.programs._sending import CancelTimer, ScheduleOnce, UnstashAll
+from effactor.programs._stash_and_become import UnstashAll
+from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor.traces import digest
 
 CLOCK: ActorRef[Tick] = ActorRef.at("/clock")

@@ -30,7 +30,7 @@ from pydantic import BaseModel
 from typing_extensions import TypeAliasType
 
 from effactor import ActorRef, Program
-from effactor_interpreters.dry_run.answers import NO_ZERO, zero
+from effactor_interpreters.dry_run.zero_values import NO_ZERO, zero
 
 T = TypeVar("T")
 Sku = NewType("Sku", str)

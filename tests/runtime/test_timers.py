@@ -27,7 +27,7 @@ from effactor import (
 )
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.programs import Timer, schedule_once
-from effactor.programs._sending import CancelTimer, ScheduleOnce
+from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 

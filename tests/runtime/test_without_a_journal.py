@@ -38,7 +38,7 @@ from effactor import (
 from effactor.errors import ActorStopped, Deadlock, Livelock, MissingAnswer
 from effactor.interpreters import Simulation, dry_run, explore, simulate, step
 from effactor.programs import Again, Signal, acquire_release, never, step_key
-from effactor.programs._environment import current_key
+from effactor.programs._call import current_key
 
 if TYPE_CHECKING:
     from collections.abc import Callable

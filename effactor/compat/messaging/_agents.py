@@ -14,7 +14,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_type, seconds
 from effactor.actors._message import Message, Priority
-from effactor.programs._environment import free_call
+from effactor.programs._call import free_call
 from effactor.programs._parallel import traverse
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 

@@ -33,7 +33,7 @@ from effactor.topics._broker import (
 )
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 from effactor.topics._topic import Key, Subscription, Topic
-from effactor_interpreters.fibers.carrying import Carried, using
+from effactor_interpreters.fibers.context_propagation import Carried, using
 
 
 class _CarriedMessage(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots

@@ -15,8 +15,8 @@ from typing_extensions import override
 
 from effactor._arguments import count
 from effactor.errors import Deadlock, Livelock, MissingAnswer
+from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
-from effactor.programs._environment import in_rounds
 from effactor.programs._names import name_of
 from effactor.programs._program import Handle, Program
 from effactor.programs._structure import a_program
@@ -25,7 +25,7 @@ from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.signals import FUEL, Abandoned
+from effactor_interpreters.fibers.outcomes import FUEL, Abandoned
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 

@@ -24,8 +24,8 @@ from effactor.errors import (
     Unencodable,
     UnhandledEffect,
 )
+from effactor.programs._call import Call, current_key, free_call
 from effactor.programs._effects import Perform, effect_class
-from effactor.programs._environment import Call, current_key, free_call
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
@@ -33,7 +33,7 @@ from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.restarts import causes_of
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
-from effactor_interpreters.fibers.carrying import using
+from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

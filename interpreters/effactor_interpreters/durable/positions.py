@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor._quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
-from effactor_interpreters.fibers.branches import Branches
+from effactor_interpreters.fibers.durable_branches import DurableGroup
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -101,10 +101,10 @@ class NumberedBranch:
 
     # ------------------------------------------------------------ what the engine reports
 
-    def group(self, name: str, concurrency: int | None) -> Branches:
+    def group(self, name: str, concurrency: int | None) -> DurableGroup:
         """Begin a group of branches."""
         entry = self._owner.begin_branches(self, "group", name, concurrency)
-        return Branches(entry.concurrency, partial(_child, self._owner, entry.position))
+        return DurableGroup(entry.concurrency, partial(_child, self._owner, entry.position))
 
     def fork(self, program: Program[Any, Any, Any]) -> NumberedBranch:
         """Begin a fork, and return its branch."""

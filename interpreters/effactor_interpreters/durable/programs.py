@@ -20,7 +20,7 @@ from effactor.programs._structure import a_program, function_name, is_program
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.coordination._handle import Handle
+    from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
     from effactor_interpreters.storage.values import Values
 
@@ -66,7 +66,7 @@ class Programs:
     def __init__(self, where: str, programs: Iterable[Callable[..., Any]], values: Values) -> None:
         check_type(where, "programs", programs, Iterable, "a list of functions with @program")
         self.values: Values = values
-        self.users: WeakKeyDictionary[Handle, str] = WeakKeyDictionary()
+        self.users: WeakKeyDictionary[CoordinationHandle, str] = WeakKeyDictionary()
         self._definitions: dict[str, _ProgramDefinition] = {}
         for function in programs:
             body = getattr(function, "__effactor_program__", None)

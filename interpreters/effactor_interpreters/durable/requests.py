@@ -18,9 +18,9 @@ from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 from uuid import UUID
 
+from effactor import programs as operations
 from effactor._quoting import class_of, quoted
 from effactor.errors import NoInterpreter, Undecodable, Unencodable
-from effactor.programs import _environment as operations
 from effactor.programs._names import name_of
 from effactor.programs._sending import Tell
 from effactor.streams import _sources as sources
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import EntryKind
     from effactor_interpreters.durable.positions import NumberedBranch
     from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
-    from effactor_interpreters.fibers.carrying import Carrier
+    from effactor_interpreters.fibers.context_propagation import Carrier
     from effactor_interpreters.fibers.stepping import Request
     from effactor_interpreters.runtime.world import Timer
     from effactor_interpreters.storage.values import Values

@@ -30,7 +30,7 @@ from effactor_interpreters.durable.events import (
     JournalEvent,
     Reaction,
 )
-from effactor_interpreters.fibers.signals import Interruption
+from effactor_interpreters.fibers.outcomes import Interruption
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

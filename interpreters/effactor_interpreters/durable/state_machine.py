@@ -30,9 +30,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from typing_extensions import override
 
+from effactor import programs as operations
 from effactor._quoting import error_text, quoted
 from effactor.errors import AskLost, AskTimeout, RunStuck, Undecodable, Unencodable
-from effactor.programs import _environment as operations
+from effactor.programs._call import current_key
 from effactor.programs._exits import Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
@@ -60,7 +61,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from contextvars import Context
 
-    from effactor.coordination._handle import Handle
+    from effactor.coordination._handle import CoordinationHandle
     from effactor.errors import Timeout
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
@@ -119,7 +120,7 @@ class _RunContents(Contents):
         self._refuse = refuse
 
     @override
-    def of(self, handle: Handle) -> Any:
+    def of(self, handle: CoordinationHandle) -> Any:
         user = self._programs.users.setdefault(handle, self._run)
         if user != self._run:
             self._refuse(
@@ -342,7 +343,7 @@ class Machine:
         self._requests.forget_cancelled()
         self._outer_error = sys.exception()
         had_ended = self.outcome is not None
-        no_key = operations.current_key.set("")  # there is no step_key() in the body of a program
+        no_key = current_key.set("")  # there is no step_key() in the body of a program
         watching = on_build.set(self._built)
         try:
             with self.values.naming_shared():
@@ -356,7 +357,7 @@ class Machine:
             self.refuse(f"event {self.event.number} causes {error_text(error)}; {DAMAGED}")
         finally:
             on_build.reset(watching)
-            operations.current_key.reset(no_key)
+            current_key.reset(no_key)
 
     def _check_reaction(self) -> None:
         discard = self._discards.first_discard()

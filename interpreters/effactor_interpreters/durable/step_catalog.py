@@ -37,7 +37,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._fields import fields
 from effactor._module_names import importable_module, module_of
 from effactor._quoting import class_of
-from effactor.programs._structure import Node
+from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
 
@@ -160,7 +160,7 @@ class StepCatalog:
         elif cls is partial:
             parts = (target.func, target.args, target.keywords)
             yield from (_Mention(item, None) for item in parts)
-        elif issubclass(cls, Node):  # a program in a variable
+        elif issubclass(cls, ProgramNode):  # a program in a variable
             yield from (_Mention(item, None) for _, item in fields(target) or ())
         elif cls is ModuleType:
             yield from self._functions_of(target)

@@ -8,10 +8,10 @@ from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._quoting import class_of, quoted
+from effactor.programs._call import Call
 from effactor.programs._effects import Perform
-from effactor.programs._environment import Call
-from effactor.programs._lifecycle import Join, Lookup, Stop
 from effactor.programs._sending import Ask, AskEphemeral, Tell
+from effactor.programs._spawn_stop_join import Join, Lookup, Stop
 from effactor.topics._operations import Publish, Subscribers
 
 if TYPE_CHECKING:

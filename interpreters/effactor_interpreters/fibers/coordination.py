@@ -13,26 +13,26 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
-from effactor.coordination._handle import (
-    DeferredComplete,
-    DeferredGet,
-    DeferredIsDone,
+from effactor.coordination._deferred import DeferredComplete, DeferredGet, DeferredIsDone
+from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
+from effactor.coordination._semaphore import (
     SemaphoreAcquire,
     SemaphoreAvailable,
     SemaphoreRelease,
     counted,
 )
-from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
 from effactor.programs._exits import FailedWith
-from effactor_interpreters.fibers.signals import OperationFailed
+from effactor_interpreters.fibers.outcomes import OperationFailed
 
 if TYPE_CHECKING:
     from collections import OrderedDict
     from collections.abc import Callable
 
-    from effactor.coordination._handle import DeferredRules, Handle, SemaphoreRules
-    from effactor.coordination._queue import Entry, QueueRules
-    from effactor.programs._environment import Signal
+    from effactor.coordination._deferred import DeferredRules
+    from effactor.coordination._handle import CoordinationHandle
+    from effactor.coordination._queue import QueueEntry, QueueRules
+    from effactor.coordination._semaphore import SemaphoreRules
+    from effactor.programs._signals import Signal
     from effactor_interpreters.fibers.fiber import Fiber
 
 
@@ -52,14 +52,14 @@ class Contents:
     __slots__ = ("_rules", "_signals")
 
     def __init__(self) -> None:
-        self._rules: WeakKeyDictionary[Handle, Any] = WeakKeyDictionary()
+        self._rules: WeakKeyDictionary[CoordinationHandle, Any] = WeakKeyDictionary()
         self._signals: dict[str, Signals] = {}
 
     def __len__(self) -> int:
         """Count the handles that are known."""
         return len(self._rules)
 
-    def of(self, handle: Handle) -> Any:
+    def of(self, handle: CoordinationHandle) -> Any:
         """Return the rules and contents of a handle; they are empty when it is met first."""
         rules = self._rules.get(handle)
         if rules is None:
@@ -94,7 +94,7 @@ def settle(rules: Any) -> None:
 
 
 @dataclass(slots=True, eq=False, repr=False)
-class Waiting:
+class WaitInLine:
     """A fiber that waits in line."""
 
     fiber: Fiber
@@ -110,7 +110,7 @@ class Waiting:
         line[self] = wanted
         return self.fiber.wait(self)
 
-    def withdraw(self) -> bool:
+    def cancel_wait(self) -> bool:
         """Leave the line; those behind may be served now."""
         self._line.pop(self, None)
         settle(self.rules)
@@ -128,14 +128,14 @@ def _undo(rules: Any, take_back: Callable[[Any], object], given: Any) -> None:
 
 def deferred_get(operation: DeferredGet[Any, Any], fiber: Fiber) -> Any:
     """Return or fail as the deferred was completed; wait until it is."""
-    rules: DeferredRules[Waiting] = fiber.owner.coordination.of(operation.deferred)
+    rules: DeferredRules[WaitInLine] = fiber.owner.coordination.of(operation.deferred)
     outcome = rules.outcome
     if outcome is None:
 
         def describe() -> str:
             return f"the value of {operation.deferred.describe()}"
 
-        return Waiting(fiber, operation, rules, describe, fiber.resume_as).begin(rules.waiting)
+        return WaitInLine(fiber, operation, rules, describe, fiber.resume_as).begin(rules.waiting)
     if isinstance(outcome, FailedWith):
         raise OperationFailed(outcome.error)
     return outcome.value
@@ -143,7 +143,7 @@ def deferred_get(operation: DeferredGet[Any, Any], fiber: Fiber) -> Any:
 
 def deferred_complete(operation: DeferredComplete, fiber: Fiber) -> bool:
     """Complete the deferred, unless it is completed."""
-    rules: DeferredRules[Waiting] = fiber.owner.coordination.of(operation.deferred)
+    rules: DeferredRules[WaitInLine] = fiber.owner.coordination.of(operation.deferred)
     is_first = rules.complete(operation.outcome)
     settle(rules)
     return is_first
@@ -154,14 +154,14 @@ def deferred_complete(operation: DeferredComplete, fiber: Fiber) -> bool:
 
 def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
     """Put an item in, once there is room."""
-    rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     queue, item, priority = operation.queue, operation.item, operation.priority
     if not rules.has_room:
 
-        def serve(entry: Entry) -> None:
+        def serve(entry: QueueEntry) -> None:
             fiber.resume(None, partial(_undo, rules, rules.revoke, entry))
 
-        waiting = Waiting(fiber, operation, rules, lambda: f"room in {queue.describe()}", serve)
+        waiting = WaitInLine(fiber, operation, rules, lambda: f"room in {queue.describe()}", serve)
         return waiting.begin(rules.putters, (item, priority))
     rules.put(item, priority)
     settle(rules)
@@ -170,16 +170,16 @@ def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
 
 def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") -> Any:
     """Take the next item, once there is one."""
-    rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.items:
 
-        def serve(entry: Entry) -> None:
+        def serve(entry: QueueEntry) -> None:
             fiber.resume(entry.item, partial(_undo, rules, rules.give_back, entry))
 
         def describe() -> str:
             return f"{what} {operation.queue.describe()}"
 
-        return Waiting(fiber, operation, rules, describe, serve).begin(rules.getters)
+        return WaitInLine(fiber, operation, rules, describe, serve).begin(rules.getters)
     item = rules.take().item
     settle(rules)
     return item
@@ -192,7 +192,7 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
 
 def queue_done(operation: QueueDone, fiber: Fiber) -> None:
     """Count one item in hand as finished."""
-    rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.done():
         raise RuntimeError(
             f"done: no item of {operation.queue.describe()} is unfinished; call done once for each "
@@ -203,7 +203,7 @@ def queue_done(operation: QueueDone, fiber: Fiber) -> None:
 
 def queue_join(operation: QueueJoin, fiber: Fiber) -> Any:
     """Wait until all jobs are finished."""
-    rules: QueueRules[Waiting] = fiber.owner.coordination.of(operation.queue)
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if rules.is_finished:
         return None
 
@@ -212,7 +212,7 @@ def queue_join(operation: QueueJoin, fiber: Fiber) -> Any:
         jobs = "1 job" if unfinished == 1 else f"{unfinished} jobs"
         return f"the end of {jobs} of {operation.queue.describe()}"
 
-    return Waiting(fiber, operation, rules, describe, fiber.resume).begin(rules.joiners)
+    return WaitInLine(fiber, operation, rules, describe, fiber.resume).begin(rules.joiners)
 
 
 # ------------------------------------------------------------ semaphores
@@ -220,7 +220,7 @@ def queue_join(operation: QueueJoin, fiber: Fiber) -> Any:
 
 def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
     """Take permits, once there are enough."""
-    rules: SemaphoreRules[Waiting] = fiber.owner.coordination.of(operation.semaphore)
+    rules: SemaphoreRules[WaitInLine] = fiber.owner.coordination.of(operation.semaphore)
     if rules.acquire(operation.permits):
         return None
 
@@ -230,12 +230,14 @@ def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
     def describe() -> str:
         return f"{counted(operation.permits)} of {operation.semaphore.describe()}"
 
-    return Waiting(fiber, operation, rules, describe, serve).begin(rules.waiting, operation.permits)
+    return WaitInLine(fiber, operation, rules, describe, serve).begin(
+        rules.waiting, operation.permits
+    )
 
 
 def semaphore_release(operation: SemaphoreRelease, fiber: Fiber) -> None:
     """Give permits back."""
-    rules: SemaphoreRules[Waiting] = fiber.owner.coordination.of(operation.semaphore)
+    rules: SemaphoreRules[WaitInLine] = fiber.owner.coordination.of(operation.semaphore)
     rules.release(operation.permits)
     settle(rules)
 

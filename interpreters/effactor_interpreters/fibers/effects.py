@@ -10,7 +10,7 @@ from typing_extensions import override
 from effactor.errors import NoInterpreter, UnhandledEffect
 from effactor.programs._operation import InternalOperation, Operation
 from effactor.programs._program import Program
-from effactor_interpreters.fibers.signals import SUSPENDED
+from effactor_interpreters.fibers.outcomes import SUSPENDED
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -15,7 +15,7 @@ from returns.result import Failure, Success
 
 from effactor._quoting import quoted
 from effactor.errors import Failed, NoInterpreter, is_one_of
-from effactor.programs._environment import Round
+from effactor.programs._again import Round
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import (
@@ -31,10 +31,10 @@ from effactor.programs._program import (
     Refine,
 )
 from effactor.programs._resources import Bracket, Ensure, OnInterrupt, Scoped, Uninterruptible
-from effactor.programs._retries import RetryAttempt
+from effactor.programs._retries_and_timeouts import RetryAttempt
 from effactor_interpreters.fibers.effects import RewritingTable
-from effactor_interpreters.fibers.scopes import AmongHandlers, Scope
-from effactor_interpreters.fibers.signals import (
+from effactor_interpreters.fibers.exception_notes import lost, note, set_context
+from effactor_interpreters.fibers.outcomes import (
     DEFECT,
     EVALUATE,
     FAILURE,
@@ -43,10 +43,8 @@ from effactor_interpreters.fibers.signals import (
     NAMES,
     SUCCESS,
     Interruption,
-    lost,
-    note,
-    set_context,
 )
+from effactor_interpreters.fibers.scopes import AmongHandlers, Scope
 from effactor_interpreters.fibers.yield_from_errors import check_yielded, explain, not_a_program
 
 if TYPE_CHECKING:

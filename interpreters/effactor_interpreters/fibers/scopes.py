@@ -18,7 +18,7 @@ from effactor.programs._resources import Ensure
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.fibers.forks import Forked
+    from effactor_interpreters.fibers.fork_and_join import Forked
 
 
 class Scope:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor._arguments import imported
 from effactor._quoting import error_text
 from effactor.errors import AskFailed, Timeout
-from effactor_interpreters.fibers.signals import DEFECT, FAILURE, INTERRUPT, SUCCESS
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -37,7 +37,7 @@ class Tracer:
 
 
 @final
-class Span:
+class CurrentSpan:
     """A span that is the current one from its start to its end."""
 
     def __init__(

@@ -18,8 +18,8 @@ from typing import Any, Final, Never, overload
 
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
+from effactor.programs._again import Again, in_rounds
 from effactor.programs._effects import Perform, is_effect_class
-from effactor.programs._environment import Again, in_rounds
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
@@ -27,10 +27,10 @@ from effactor.programs._structure import a_program
 from effactor.programs._typevars import A
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
 from effactor_interpreters.fibers.effects import perform_effect
+from effactor_interpreters.fibers.exception_notes import note_path
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.forks import FORKS
+from effactor_interpreters.fibers.fork_and_join import FORKS
 from effactor_interpreters.fibers.parallel import PARALLEL
-from effactor_interpreters.fibers.signals import note_path
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
 ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
@@ -51,7 +51,7 @@ EPOCH: Final = datetime(2000, 1, 1, tzinfo=UTC)
 
 
 @dataclass(slots=True, eq=False)
-class VirtualTimer:
+class SynchronousTimer:
     """A timer on a virtual clock."""
 
     callback: Callable[[], None] | None
@@ -70,7 +70,7 @@ class VirtualOwner:
         self.nanoseconds: int = 0  # since the run began
         self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
-        self._timers: list[tuple[int, int, VirtualTimer]] = []  # by time, then as they were set
+        self._timers: list[tuple[int, int, SynchronousTimer]] = []  # by time, then as they were set
         self._set = 0
 
     def run(self, fiber: Fiber, program: Program[Any, Any, Any]) -> Exit[Any, Any]:
@@ -136,12 +136,14 @@ class VirtualOwner:
         """Return virtual time, in seconds."""
         return self.nanoseconds / SECOND
 
-    def call_later(self, seconds: float, callback: Callable[[], None], _what: str) -> VirtualTimer:
+    def call_later(
+        self, seconds: float, callback: Callable[[], None], _what: str
+    ) -> SynchronousTimer:
         """Call *callback* after *seconds* of `clock`; *_what* names the timer in reports."""
         self._set += 1
         whole = int(seconds)
         when = self.nanoseconds + whole * SECOND + round((seconds - whole) * SECOND)
-        timer = VirtualTimer(callback)
+        timer = SynchronousTimer(callback)
         heapq.heappush(self._timers, (when, self._set, timer))
         return timer
 

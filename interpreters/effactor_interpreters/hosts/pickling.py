@@ -19,7 +19,7 @@ from effactor._arguments import imported
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._virtual import Address
-from effactor_interpreters.fibers.signals import note
+from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.streamed_replies.stream import END
 
 if TYPE_CHECKING:

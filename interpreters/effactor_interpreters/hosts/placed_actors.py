@@ -25,7 +25,7 @@ from typing_extensions import override
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
-from effactor_interpreters.fibers.carrying import using
+from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.hosts.calls import keep
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped, policy_of

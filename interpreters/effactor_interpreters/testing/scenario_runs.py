@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
-from effactor_interpreters.fibers.signals import is_machinery
+from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM
 from effactor_interpreters.simulation.choices.script import Script
 from effactor_interpreters.simulation.choices.token import Recording, decode

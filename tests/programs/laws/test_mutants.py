@@ -223,14 +223,14 @@ MUTANTS = [
     Mutant(
         "a scope does not interrupt its forks",
         "concurrency: a scope interrupts its forks at its end and waits for them",
-        ENGINE + "forks",
+        ENGINE + "fork_and_join",
         "for member in members:\n            member.fiber.interrupt()",
         "",
     ),
     Mutant(
         "a scope does not await its forks",
         "concurrency: a scope interrupts its forks at its end and waits for them",
-        ENGINE + "forks",
+        ENGINE + "fork_and_join",
         "if member.when_ended(self):",
         "if False:",
     ),
@@ -252,7 +252,7 @@ MUTANTS = [
     Mutant(
         "a delay is not waited for",
         "schedules",
-        "effactor.programs._retries",
+        "effactor.programs._retries_and_timeouts",
         "if sleep.seconds > 0 else program",
         "if sleep.seconds > 1 else program",
     ),

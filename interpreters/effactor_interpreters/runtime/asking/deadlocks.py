@@ -124,7 +124,7 @@ def fail(reply: Any, deadlock: Deadlock) -> None:
     """Let an ask end whose reply will never come."""
     fiber = reply.fiber if isinstance(reply, FiberWait) else None
     if fiber is not None:
-        reply.withdraw()
+        reply.cancel_wait()
         fiber.resume_died(deadlock)
     elif not reply.done():
         reply.set_exception(deadlock)

@@ -21,7 +21,7 @@ from effactor.actors._supervision import (
     restart_or_escalate,
 )
 from effactor.errors import StoreFailed, is_one_of
-from effactor_interpreters.fibers.signals import FATAL
+from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import instance
 from effactor_interpreters.runtime.messages.system_messages import (
     Failure,

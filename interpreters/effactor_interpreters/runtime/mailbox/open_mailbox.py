@@ -6,7 +6,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._ref import binding_of
-from effactor.programs._sending import Stash, UnstashAll
+from effactor.programs._stash_and_become import Stash, UnstashAll
 from effactor_interpreters.runtime.mailbox.message_queue import MessageQueue, inbox_at_server
 from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailboxes import Full
     from effactor.actors._ref import ActorRef
-    from effactor_interpreters.fibers.carrying import Carried
+    from effactor_interpreters.fibers.context_propagation import Carried
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.router import Router
     from effactor_interpreters.runtime.scheduling.scheduler import Run

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self
 from returns.maybe import Nothing, Some
 from typing_extensions import TypeVar, override
 
-from effactor.programs._replies import AskStream, CloseReplies, NextReply, Replies
+from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.streams._stream import unacknowledged
-from effactor_interpreters.fibers.signals import SUSPENDED, OperationFailed
+from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope

@@ -18,7 +18,7 @@ from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
-from effactor_interpreters.fibers.signals import note
+from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.lifecycle.instance import restore
 from effactor_interpreters.runtime.messages.envelope import Question

@@ -1,4 +1,4 @@
-"""`trace_messages`: switch on OpenTelemetry. `fibers/carrying.py` explains how it works."""
+"""`trace_messages`: switch on OpenTelemetry. `fibers/context_propagation.py` has the design."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ from effactor.errors import (
 from effactor.topics._broker import MALFORMED, Broker, Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import PAUSE
-from effactor_interpreters.fibers.carrying import using
+from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
 from effactor_interpreters.runtime.messages.replies import settle

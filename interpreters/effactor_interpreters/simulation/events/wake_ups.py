@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import override
 
 from effactor.errors import Livelock
-from effactor_interpreters.fibers.signals import frames_of
+from effactor_interpreters.fibers.source_lines import frames_of
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
 
 if TYPE_CHECKING:

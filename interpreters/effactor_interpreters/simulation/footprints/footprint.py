@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.signals import is_machinery
+from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.events.events import SCENARIO, Key
 from effactor_interpreters.simulation.sandbox.loop import SimulatedFuture
 from effactor_interpreters.simulation.sandbox.patches import Patches, current_world

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.signals import is_users, line_of
+from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation.events.events import MessageArrival, TakingFromInbox, short
 from effactor_interpreters.simulation.events.in_flight import EventsInFlight
 from effactor_interpreters.simulation.sandbox.patches import current_world

@@ -18,7 +18,7 @@ from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
-from effactor_interpreters.fibers.signals import is_machinery, is_users
+from effactor_interpreters.fibers.source_lines import is_machinery, is_users
 from effactor_interpreters.simulation.choices.conditions import USUAL, plural
 from effactor_interpreters.simulation.events.events import (
     Arrival,

@@ -35,7 +35,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from effactor.errors import EscapedEffect
 from effactor.programs._program import Program
-from effactor_interpreters.fibers.signals import (
+from effactor_interpreters.fibers.source_lines import (
     OWN_FOLDERS,
     frames_of,
     is_machinery,

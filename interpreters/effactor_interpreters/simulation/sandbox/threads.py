@@ -41,7 +41,7 @@ from weakref import ref
 from typing_extensions import override
 
 from effactor.errors import Deadlock, EscapedEffect
-from effactor_interpreters.fibers.signals import line_of
+from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.sandbox import guard

@@ -5,16 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor import programs as ops
-from effactor.programs._sending import (
-    Become,
-    CancelTimer,
-    ScheduleOnce,
-    Stash,
-    Unbecome,
-    UnstashAll,
-)
+from effactor.programs._stash_and_become import Become, Stash, Unbecome, UnstashAll
+from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.fibers.coordination import COORDINATION
-from effactor_interpreters.fibers.signals import SUSPENDED, AtOnce
+from effactor_interpreters.fibers.outcomes import SUSPENDED, AtOnce
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.context.orchestration import StartChild
 from effactor_interpreters.runtime.scheduling.states import STASHED
@@ -206,7 +200,7 @@ def _stashed(operation: Stash, fiber: Any) -> None:
 class _CrashedWait:
     """The wait of a program whose actor has crashed: it never ends."""
 
-    def withdraw(self) -> bool:
+    def cancel_wait(self) -> bool:
         return False
 
     def describe(self) -> str:

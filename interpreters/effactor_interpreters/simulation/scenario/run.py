@@ -12,7 +12,7 @@ from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.faults._budget import Faults
-from effactor.programs._environment import decides
+from effactor.programs._buggify import decides
 from effactor.programs._program import Program
 from effactor.programs._typevars import A
 from effactor.traces._canonical import canonical, digest

@@ -23,7 +23,7 @@ from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import MessageChanged, Unhandled, is_one_of
 from effactor.traces._record import brief
-from effactor_interpreters.fibers.signals import note
+from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import names_error
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY

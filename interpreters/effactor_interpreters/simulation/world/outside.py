@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from typing_extensions import override
 
 from effactor.faults._fault import OUTCOMES, called
-from effactor.programs._environment import answer_keys
+from effactor.programs._call import answer_keys
 from effactor.programs._typevars import A
 from effactor_interpreters.runtime.lifecycle.instance import crash
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS

@@ -27,7 +27,7 @@ import effactor_interpreters
 from effactor.errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
-from effactor_interpreters.fibers.signals import is_users, line_of
+from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation import sandbox
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage

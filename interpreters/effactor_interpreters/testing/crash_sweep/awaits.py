@@ -11,7 +11,7 @@ from dis import opmap
 from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.fibers.signals import OWN_FOLDERS, is_users, line_of
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users, line_of
 from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
 
 if TYPE_CHECKING:

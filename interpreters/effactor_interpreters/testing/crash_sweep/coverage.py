@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from effactor._quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor_interpreters.durable.events import Reaction, TimeoutRank
-from effactor_interpreters.fibers.signals import is_users
+from effactor_interpreters.fibers.source_lines import is_users
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

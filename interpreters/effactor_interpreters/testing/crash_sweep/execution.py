@@ -13,8 +13,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
 from effactor._quoting import class_of
-from effactor.programs._environment import Signal
 from effactor.programs._exits import Died
+from effactor.programs._signals import Signal
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.sql_engine import SqlEngine

@@ -1,4 +1,4 @@
-"""`Branch`: what an interpreter that replays programs learns about their structure.
+"""`DurableBranch`: what an interpreter that replays programs learns about their structure.
 
 Only a durable run gives its fibers a branch. Operations reach an interpreter through its table, but
 the engine itself runs groups, forks and timeouts. So it reports these here.
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.world import Timer
 
 
-class Branch(Protocol):
+class DurableBranch(Protocol):
     """The whole program, a branch of a group, or a fork. A timeout's fiber shares its parent's."""
 
-    def group(self, name: str, concurrency: int | None) -> Branches:
+    def group(self, name: str, concurrency: int | None) -> DurableGroup:
         """Begin a group of branches, such as those of a `gather`."""
         ...
 
-    def fork(self, program: Program[Any, Any, Any]) -> Branch:
+    def fork(self, program: Program[Any, Any, Any]) -> DurableBranch:
         """Begin a fork, and return its branch."""
         ...
 
@@ -41,8 +41,8 @@ class Branch(Protocol):
         """Learn that this fork was interrupted before its first turn."""
 
 
-class Branches(NamedTuple):
+class DurableGroup(NamedTuple):
     """A group that has begun."""
 
     concurrency: int | None  # a replayed group keeps the limit that it began with
-    branch: Callable[[int, Program[Any, Any, Any]], Branch]  # by its index and its program
+    branch: Callable[[int, Program[Any, Any, Any]], DurableBranch]  # by its index and its program

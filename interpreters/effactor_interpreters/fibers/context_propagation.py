@@ -24,18 +24,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar, fina
 from typing_extensions import override
 
 from effactor._arguments import check_type
-from effactor._quoting import class_of
-from effactor.programs._environment import Call, current_key
-from effactor.programs._names import name_of, name_of_function
+from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import ExitOf, Named
-from effactor.programs._retries import RetryAttempt
-from effactor.programs._sending import Ask, AskEphemeral
-from effactor.topics._operations import Publish
-from effactor_interpreters.fibers import signals
+from effactor.programs._retries_and_timeouts import RetryAttempt
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.frames import SPAN
-from effactor_interpreters.fibers.spans import Span
+from effactor_interpreters.fibers.spans import CurrentSpan
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -159,7 +154,7 @@ class CarryingFiber(Fiber):
     values: Carried | None  # None while it runs, and they are set
     context: Context | None = None  # in which it runs; None for that of its owner
     is_replayed: Callable[[], bool] = bool
-    span: Span | None = None  # of the operation that it waits for
+    span: CurrentSpan | None = None  # of the operation that it waits for
 
     @override
     def child(self, program: Program[Any, Any, Any], *labels: str, attached: bool = True) -> Fiber:
@@ -173,7 +168,7 @@ class CarryingFiber(Fiber):
         """Begin a span, which ends with the frame that this adds."""
         if (tracer := self.carrier.tracer) is None or self.is_replayed():
             return frames
-        return SPAN, Span(tracer, name, **facts), frames
+        return SPAN, CurrentSpan(tracer, name, **facts), frames
 
     @override
     def start(self, program: Any) -> Exit[Any, Any] | None:
@@ -217,34 +212,3 @@ class CarryingFiber(Fiber):
         if span := vars(self).pop("span", None):
             span.end(outcome="abandoned")
         return super().cut_off()
-
-
-_SPANNED: Final[dict[type[Any], Callable[[Any], tuple[str, str]]]] = {
-    Ask: lambda it: (f"ask {class_of(it.message).__name__}", "CLIENT"),
-    AskEphemeral: lambda it: (f"ask {name_of_function(it.actor)}", "CLIENT"),
-    Call: lambda it: (f"call {name_of_function(it.function)}", "INTERNAL"),
-    Publish: lambda it: (f"publish {it.topic.name}", "PRODUCER"),
-}
-
-
-def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], Any]:
-    """Return a table whose asks, calls and publications have spans."""
-
-    def perform(operation: Any, fiber: CarryingFiber) -> Any:
-        actor = operation.ref.path if (kind := class_of(operation)) is Ask else None
-        span = Span(tracer, *_SPANNED[kind](operation), actor=actor, step=current_key.get())
-        try:
-            result = table[kind](operation, fiber)
-        except signals.OperationFailed as failure:
-            span.end(signals.FAILURE, failure.error)
-            raise
-        except BaseException as defect:
-            span.end(signals.DEFECT, defect)
-            raise
-        if result is signals.SUSPENDED:
-            fiber.span = span
-        else:
-            span.end()
-        return result
-
-    return table | dict.fromkeys(_SPANNED, perform)

@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor.programs._fork_and_join import Fiber as Handle
+from effactor.programs._fork_and_join import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._names import name_of
-from effactor.programs._parallel import Fiber as Handle
-from effactor.programs._parallel import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._resources import Finalize
 from effactor.streams._concurrent import AwaitFork, StartFork
+from effactor_interpreters.fibers.exception_notes import lost, together
 from effactor_interpreters.fibers.frames import leaves
+from effactor_interpreters.fibers.outcomes import SUSPENDED
 from effactor_interpreters.fibers.scopes import AmongHandlers, EndForks, Scope
-from effactor_interpreters.fibers.signals import SUSPENDED, lost, together
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -103,7 +104,7 @@ class ForkWait:
         if self.fiber.pending is self:
             self._answer(self.fiber, self.forked)
 
-    def withdraw(self) -> bool:
+    def cancel_wait(self) -> bool:
         """Stop waiting."""
         self.forked.waiting.pop(self, None)
         return True
@@ -211,7 +212,7 @@ class ForksEnding:
         else:
             self.fiber.resume(None)
 
-    def withdraw(self) -> bool:
+    def cancel_wait(self) -> bool:
         """Never called because of an interrupt: a scope ends masked."""
         return False
 
@@ -272,7 +273,7 @@ class _Wait:
         self._forks.wake = None
         self._fiber.resume(None)
 
-    def withdraw(self) -> bool:
+    def cancel_wait(self) -> bool:
         self._forks.wake = None
         return True
 

@@ -14,8 +14,8 @@ from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count, number
-from effactor.programs._environment import Now, Random, Sleep
 from effactor.programs._program import Always, Composite, Fail, FlatMap, Program, Pure
+from effactor.programs._time_random_log import Now, Random, Sleep
 from effactor.programs._typevars import A_co, E, E_co, F, F_co
 from effactor.schedules._kinds import SHORTEST, fixed, recurs
 from effactor.schedules._schedule import a_schedule

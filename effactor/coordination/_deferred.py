@@ -1,0 +1,163 @@
+"""`Deferred`: a result that one program sets and others wait for; an ivar in Concurrent ML."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, final
+
+from typing_extensions import TypeVar, override
+
+import effactor.programs._structure as structure
+from effactor._quoting import quoted
+from effactor.coordination._handle import CoordinationHandle, W
+from effactor.programs._exits import FailedWith, Succeeded
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import Program
+from effactor.programs._typevars import A, A_co, E_co
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor.programs._program import Program
+X = TypeVar("X", default=Never)  # the failure of a deferred
+
+
+class DeferredRules(Generic[W]):
+    """The state of a deferred, and the waiting programs.
+
+    Attributes:
+        outcome: How it was completed; None before.
+        waiting: Who waits for that.
+    """
+
+    __slots__ = ("outcome", "waiting")
+
+    def __init__(self) -> None:
+        self.outcome: Succeeded[Any] | FailedWith[Any] | None = None
+        self.waiting: OrderedDict[W, None] = OrderedDict()
+
+    def complete(self, outcome: Succeeded[Any] | FailedWith[Any]) -> bool:
+        """Complete it, unless it was completed before."""
+        if self.outcome is not None:
+            return False
+        self.outcome = outcome
+        return True
+
+    def lines(self) -> tuple[OrderedDict[W, Any], ...]:
+        """List the lines of those who wait."""
+        return (self.waiting,)
+
+    def settle(self) -> Iterator[tuple[W, Any]]:
+        """Take out who can be served now."""
+        while self.outcome is not None and self.waiting:
+            waiter, _ = self.waiting.popitem(last=False)
+            yield waiter, self.outcome
+
+
+@final
+class Deferred(CoordinationHandle, Generic[A, X]):
+    """A result that one program sets once and other programs wait for.
+
+    Programs and actors can share it. It is incomplete at the start of each system, simulation and
+    dry run.
+    """
+
+    __slots__ = ()
+
+    KIND: ClassVar[str] = "deferred"
+
+    def __init__(self, *, name: str | None = None) -> None:
+        """Create a deferred.
+
+        Args:
+            name: A name for errors and traces.
+
+        Raises:
+            ValueError: If *name* is empty.
+        """
+        super().__init__(name)
+
+    def get(self) -> Program[A, X]:
+        """Wait for the result.
+
+        Returns:
+            A program that returns the result, or fails with the failure.
+        """
+        return DeferredGet(self)
+
+    def succeed(self, value: A) -> Program[bool]:
+        """Set the result.
+
+        Args:
+            value: The result.
+
+        Returns:
+            A program that returns True, or False if the deferred was already complete. Then it does
+            not change.
+        """
+        return DeferredComplete(self, Succeeded(value))
+
+    def fail(self, error: X) -> Program[bool]:
+        """Set a failure.
+
+        Args:
+            error: The failure of all programs that wait for the result.
+
+        Returns:
+            A program that returns True, or False if the deferred was already complete.
+        """
+        return DeferredComplete(self, FailedWith(error))
+
+    def is_done(self) -> Program[bool]:
+        """Return whether the deferred is complete, without waiting.
+
+        Returns:
+            A program that returns True or False.
+        """
+        return DeferredIsDone(self)
+
+    @override
+    def empty_contents(self) -> DeferredRules[Any]:
+        """Create the contents of an incomplete deferred."""
+        return DeferredRules()
+
+    @override
+    def __repr__(self) -> str:
+        return "Deferred()" if self.name is None else f"Deferred(name={self.name!r})"
+
+
+@structure.slotted
+class DeferredGet(InternalOperation[A_co, E_co]):
+    """Wait until a deferred is completed."""
+
+    deferred: Deferred[Any, Any]
+
+    @override
+    def describe(self) -> str:
+        return f"get {self.deferred.describe()}"
+
+
+@structure.slotted
+class DeferredComplete(InternalOperation[bool]):
+    """Complete a deferred, unless it is completed."""
+
+    deferred: Deferred[Any, Any]
+    outcome: Succeeded[Any] | FailedWith[Any]
+
+    @override
+    def describe(self) -> str:
+        outcome = self.outcome
+        if isinstance(outcome, Succeeded):
+            return f"complete {self.deferred.describe()} with {quoted(outcome.value)}"
+        return f"fail {self.deferred.describe()} with {quoted(outcome.error)}"
+
+
+@structure.slotted
+class DeferredIsDone(InternalOperation[bool]):
+    """Return whether a deferred is complete."""
+
+    deferred: Deferred[Any, Any]
+
+    @override
+    def describe(self) -> str:
+        return f"see whether {self.deferred.describe()} is done"

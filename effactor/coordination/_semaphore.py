@@ -1,0 +1,219 @@
+"""`Semaphore`: limits how many programs do something at the same time.
+
+A semaphore (Dijkstra, "Cooperating sequential processes", 1965) serves the first waiting program
+first, even if it needs many permits. Smaller requests wait behind it, so large ones do not starve.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, final
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.coordination._handle import CoordinationHandle, W
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import Always, Composite, Program
+from effactor.programs._resources import Bracket
+from effactor.programs._typevars import A, A_co, E, E_co, F, F_co
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor.programs._program import Program
+
+
+class SemaphoreRules(Generic[W]):
+    """The permits of one semaphore, and who waits for some.
+
+    Attributes:
+        available: The number of available permits.
+        waiting: Who waits, and for how many.
+    """
+
+    __slots__ = ("available", "waiting")
+
+    def __init__(self, permits: int) -> None:
+        self.available: int = permits
+        self.waiting: OrderedDict[W, int] = OrderedDict()
+
+    def acquire(self, permits: int) -> bool:
+        """Acquire permits, if there are enough and no other program waits.
+
+        Returns:
+            Whether the permits were acquired; otherwise the program must wait.
+        """
+        if self.waiting or permits > self.available:
+            return False
+        self.available -= permits
+        return True
+
+    def release(self, permits: int) -> None:
+        """Take permits back."""
+        self.available += permits
+
+    def lines(self) -> tuple[OrderedDict[W, int], ...]:
+        """List the lines of those who wait."""
+        return (self.waiting,)
+
+    def settle(self) -> Iterator[tuple[W, int]]:
+        """Lend to those who can be served now."""
+        while self.waiting and next(iter(self.waiting.values())) <= self.available:
+            waiter, permits = self.waiting.popitem(last=False)
+            self.available -= permits
+            yield waiter, permits
+
+
+@final
+class Semaphore(CoordinationHandle):
+    """A semaphore limits the number of programs that run at the same time.
+
+    It has a number of permits, which programs hold while they run. Programs and actors can share a
+    semaphore. All permits are available at the start of each system, simulation and dry run.
+    Waiting programs are served in order of arrival. A program that waits for more permits while it
+    already holds some can cause a deadlock; acquire all permits in one call.
+
+    Attributes:
+        permits: The number of permits.
+    """
+
+    __slots__ = ("permits",)
+
+    KIND: ClassVar[str] = "semaphore"
+
+    def __init__(self, permits: int, *, name: str | None = None) -> None:
+        """Create a semaphore.
+
+        Args:
+            permits: The number of permits, at least 1.
+            name: What errors and traces call it.
+
+        Raises:
+            ValueError: If *permits* is below 1, or *name* is empty.
+        """
+        super().__init__(name)
+        self.permits: int = count("Semaphore", "permits", permits)
+
+    def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
+        """Run a program while holding one permit.
+
+        Args:
+            program: The program.
+
+        Returns:
+            A program that waits for a permit, runs *program* and always releases the permit.
+        """
+        return WithPermits(self, 1, structure.a_program("with_permit", "program", program))
+
+    def with_permits(self, permits: int) -> Permits:
+        """Run a program while holding several permits: `with_permits(3)(program)`.
+
+        Args:
+            permits: The number of permits, from 1 to the number that the semaphore has.
+
+        Returns:
+            A function that takes the program.
+
+        Raises:
+            ValueError: If *permits* is below 1, or more than the semaphore has.
+        """
+        count("with_permits", "permits", permits)
+        if permits > self.permits:
+            raise ValueError(
+                f"with_permits: permits must be at most {self.permits}, the number that "
+                f"{self.describe()} has, got {quoted(permits)}"
+            )
+        return Permits(self, permits)
+
+    def available(self) -> Program[int]:
+        """Return the number of available permits.
+
+        Returns:
+            A program that returns the number.
+        """
+        return SemaphoreAvailable(self)
+
+    @override
+    def empty_contents(self) -> SemaphoreRules[Any]:
+        """Create the contents of a semaphore with all its permits."""
+        return SemaphoreRules(self.permits)
+
+    @override
+    def __repr__(self) -> str:
+        name = "" if self.name is None else f", name={self.name!r}"
+        return f"Semaphore({self.permits}{name})"
+
+
+@structure.slotted
+class Permits(structure.FunctionValue):
+    """The last step of `semaphore.with_permits(n)(program)`."""
+
+    semaphore: Semaphore
+    permits: int
+
+    def __call__(self, program: Program[A, E, F]) -> Program[A, E, F]:
+        """Hold the permits while *program* runs."""
+        program = structure.a_program("with_permits", "program", program)
+        return WithPermits(self.semaphore, self.permits, program)
+
+
+@structure.slotted
+class WithPermits(Composite[A_co, E_co, F_co]):
+    """Run *source* while holding *permits* of *semaphore*."""
+
+    semaphore: Semaphore
+    permits: int
+    source: Program[Any, Any, Any]
+
+    @override
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        """Acquire, run, release."""
+        acquire = SemaphoreAcquire(self.semaphore, self.permits)
+        release = SemaphoreRelease(self.semaphore, self.permits)
+        return Bracket(acquire, Always(self.source), Always(release), interruptible=True)
+
+
+# Not for users by themselves: only a bracket makes sure that a release follows.
+
+
+@structure.slotted
+class SemaphoreAcquire(InternalOperation[None]):
+    """Wait for permits."""
+
+    semaphore: Semaphore
+    permits: int
+
+    @override
+    def describe(self) -> str:
+        return f"acquire {counted(self.permits)} of {self.semaphore.describe()}"
+
+
+@structure.slotted
+class SemaphoreRelease(InternalOperation[None]):
+    """Release permits."""
+
+    semaphore: Semaphore
+    permits: int
+
+    @override
+    def describe(self) -> str:
+        return f"release {counted(self.permits)} of {self.semaphore.describe()}"
+
+
+@structure.slotted
+class SemaphoreAvailable(InternalOperation[int]):
+    """Return the number of available permits."""
+
+    semaphore: Semaphore
+
+    @override
+    def describe(self) -> str:
+        return f"count the permits of {self.semaphore.describe()}"
+
+
+def counted(permits: int) -> str:
+    """Return the number of permits as text."""
+    return "1 permit" if permits == 1 else f"{permits} permits"

@@ -1,0 +1,49 @@
+"""`Again`: continue-as-new, and the rounds in which a run continues with each `Again`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, final
+
+import effactor.programs._structure as structure
+from effactor._lazy import lazy_module
+from effactor.programs._program import FlatMap, Program, Pure
+
+if TYPE_CHECKING:
+    import uuid
+else:
+    uuid = lazy_module("uuid")
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class Again:
+    """Continue-as-new: the result of a run that continues with another program and no history.
+
+    Return it from a program that would otherwise loop for ever, so that its journal stays short.
+    The finalisers of the program run, and its forks end. Then the run goes on with *program*, under
+    the same id. Signals that were not received still wait.
+
+    `run_free`, the simulator and `dry_run` go on in the same way. Only the result of a whole run
+    counts: to a program that calls this one, an `Again` is an ordinary value.
+
+    Attributes:
+        program: What runs next. In a durable run it is a call of one of the `programs`.
+    """
+
+    program: Program[Any, Any, Any]
+
+    def __post_init__(self) -> None:
+        _ = structure.a_program("Again", "program", self.program)
+
+
+@structure.slotted
+class Round(Program[Any, Any, Any]):
+    """Run *source* as a whole run: its forks and resources end with it, but its actors do not."""
+
+    source: Program[Any, Any, Any]
+
+
+def in_rounds(program: Program[Any, Any, Any]) -> Program[Any, Any]:
+    """Run a program, and then that of each `Again`, in constant memory."""
+    return FlatMap(Round(program), lambda r: in_rounds(r.program) if type(r) is Again else Pure(r))

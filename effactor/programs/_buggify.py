@@ -1,0 +1,40 @@
+"""`buggify`: rare but valid behavior in simulations. It follows the BUGGIFY of FoundationDB."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import TYPE_CHECKING
+
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    import uuid
+else:
+    uuid = lazy_module("uuid")
+
+
+decides: ContextVar[Callable[[str], bool] | None] = ContextVar("effactor_buggify", default=None)
+"""Who decides; an interpreter that can, sets it."""
+
+
+def buggify(site: str) -> bool:
+    """Return whether the simulator wants rare but valid behaviour at this place.
+
+    Call it in handlers and programs to test rare cases, such as an empty cache or a batch of one
+    item. It returns False, except in simulations with `Faults(buggify=...)`.
+
+    Args:
+        site: A fixed name for the place, such as `"the cache is cold"`.
+
+    Returns:
+        True for the rare behaviour.
+
+    Raises:
+        TypeError: If *site* is not a string, or empty.
+    """
+    if not isinstance(site, str) or not site:  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"buggify: site must be a non-empty string, got {quoted(site)}")
+    decide = decides.get()
+    return decide is not None and decide(site)

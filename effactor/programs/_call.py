@@ -1,0 +1,122 @@
+"""`free_call`, the operation that calls any function, and `step_key`, its idempotency key."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
+from functools import partial
+from typing import TYPE_CHECKING, Any, final, overload
+
+from typing_extensions import ParamSpec, override
+
+import effactor.programs._structure as structure
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import Program
+from effactor.programs._typevars import A
+
+if TYPE_CHECKING:
+    import uuid
+else:
+    uuid = lazy_module("uuid")
+
+
+P = ParamSpec("P")
+
+
+@final
+@structure.slotted
+class Call(Operation[R_co]):
+    """Call a function.
+
+    `free_call` creates it.
+
+    Attributes:
+        function: The function.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+    """
+
+    function: Callable[..., Any]
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+    @override
+    def describe(self) -> str:
+        inside = [quoted(value) for value in self.args]
+        inside += [f"{key}={quoted(value)}" for key, value in self.kwargs.items()]
+        return f"call {structure.function_name(self.function)}({', '.join(inside)})"
+
+
+def answer_keys(function: Any) -> list[Any]:
+    """List what an answer for a function of `free_call` may be given for, the nearest first."""
+    if not hasattr(function, "__self__"):
+        kind: Any = function.__class__
+        return [function, *(answer_keys(function.func) if kind is partial else [kind.__call__])]
+    owner, name = function.__self__, getattr(function, "__name__", "")
+    classes = (owner if isinstance(owner, type) else owner.__class__).__mro__
+    inherited = [getattr(cls, name) for cls in classes if hasattr(cls, name)]
+    return [function, getattr(function, "__func__", function), *inherited]
+
+
+@overload
+def free_call(
+    function: Callable[P, Awaitable[A]], *args: P.args, **kwargs: P.kwargs
+) -> Program[A]: ...
+
+
+@overload
+def free_call(function: Callable[P, A], *args: P.args, **kwargs: P.kwargs) -> Program[A]: ...
+def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Program[Any]:
+    """Call any function in a program, also one with side effects.
+
+    Traces show the function's name. The simulator calls the real function, unless you define a
+    result with `sim.answer(function, ...)`.
+
+    A function with `@safe`, `@future_safe` or another decorator of `returns` gives its container:
+    a `Failure` is a result here, and not yet a failure of the program. To make it one, add
+    `.bind(from_result)`, or `.bind(from_io_result)` for `@future_safe` and `@impure_safe`.
+
+    Args:
+        function: Any function, also a coroutine function.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+
+    Returns:
+        A program that returns the result of the function. An exception is a defect;
+        `.refine(OSError)` turns it into a failure.
+    """
+    if not callable(function):
+        hint = " (give the function and its arguments, not the result of calling it)"
+        raise TypeError(f"free_call: function must be callable, got {quoted(function)}{hint}")
+    return Call(function, args, kwargs)
+
+
+current_key: ContextVar[str | None] = ContextVar("effactor_step_key", default=None)
+"""The key of the step or message; None if it has none; "" in the code of a durable program."""
+
+
+def step_key() -> str:
+    """Return the idempotency key of the current step: pass it to a service that must act once.
+
+    Call it in a function of `free_call`, or in a handler. A step of a durable run that is performed
+    again after a crash has the same key. In a handler, the key is the id of the message: that of
+    the step which has sent it, or that of `SendOptions(id=...)`. Tasks and `asyncio.to_thread`
+    inherit the key; actors do not.
+
+    Returns:
+        The key. Outside of a durable run, and for a message without an id, each call returns a new
+        random key; so call it once, and keep the result. In a simulation it comes from the seed.
+
+    Raises:
+        RuntimeError: In the body of a durable program, which runs again at each replay.
+    """
+    key = current_key.get()
+    if key == "":
+        raise RuntimeError(
+            "step_key: the body of a durable program is no step, and has no key; call it in a "
+            "function of free_call, or write yield from free_call(step_key) or free_uuid()"
+        )
+    return key or os.urandom(16).hex()

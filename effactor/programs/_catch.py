@@ -1,0 +1,97 @@
+"""`catch`: recover from failures of the given classes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Generic, overload
+
+from typing_extensions import TypeVar
+
+import effactor.programs._structure as structure
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor.programs._program import Catch, Program
+from effactor.programs._typevars import E2, E3, E4, E5, F2, A, B, E, F
+
+if TYPE_CHECKING:
+    from returns import io as returns_io
+else:
+    returns_io = lazy_module("returns.io")
+
+
+E6 = TypeVar("E6")
+E7 = TypeVar("E7")
+E8 = TypeVar("E8")
+
+
+@structure.slotted
+class Recovering(Generic[E, B, E2, F2]):
+    """The last step of `catch(Error)(handler)(program)`."""
+
+    classes: tuple[type[Any], ...]
+    handler: Callable[[E], Program[B, E2, F2]]
+
+    @overload
+    def __call__(self, program: Program[A, E, F]) -> Program[A | B, E2, F | F2]: ...
+    @overload
+    def __call__(self, program: Program[A, E | E3, F]) -> Program[A | B, E2 | E3, F | F2]: ...
+    def __call__(self, program: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
+        """Apply the recovery to *program*."""
+        source = structure.a_program("catch", "program", program)
+        return Catch(source, self.classes, self.handler)
+
+
+@structure.slotted
+class Catching(Generic[E]):
+    """The middle step of `catch(Error)(handler)(program)`."""
+
+    classes: tuple[type[E], ...]
+
+    def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
+        """Name the recovery."""
+        structure.a_function("catch", "handler", handler, "a program")
+        return Recovering(self.classes, handler)
+
+
+# One parameter a class: mypy would join the classes of `*errors` to a common base. Both checkers
+# drop the type variable of a class that is left out from the union.
+# pyright: reportInvalidTypeVarUse=false
+@overload
+def catch(
+    a: type[E],
+    b: type[E2] = ...,
+    c: type[E3] = ...,
+    d: type[E4] = ...,
+    e: type[E5] = ...,
+    f: type[E6] = ...,
+    g: type[E7] = ...,
+    h: type[E8] = ...,
+    /,
+) -> Catching[E | E2 | E3 | E4 | E5 | E6 | E7 | E8]: ...
+@overload
+def catch(*errors: type[E]) -> Catching[E]: ...
+def catch(*errors: type[Any]) -> Catching[Any]:
+    """Recover from failures of the given classes: `catch(E1, E2)(handler)(program)`.
+
+    Type checkers remove these classes from the failure type of the program. Other failures, defects
+    and interrupts are not caught. If two or more other failures remain, mypy infers their common
+    base class. To keep the exact types, annotate the result: `rest: Program[int, AskFailed |
+    Declined] = catch(NoStock)(handler)(program)`.
+
+    Args:
+        errors: The failure classes to catch.
+
+    Returns:
+        A function that takes the handler, a function from a failure to a program. It returns a
+        function that takes the program.
+    """
+    if not errors:
+        raise TypeError(
+            "catch: expected at least one failure class, as in catch(NotFound)(handler)(program)"
+        )
+    for error in errors:
+        if not isinstance(error, type):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(
+                f"catch: {quoted(error)} is not a class; write catch(NotFound)(handler)(program)"
+            )
+    return Catching(errors)

@@ -1,0 +1,53 @@
+"""`free_patched`: choose between old and new code in a durable run."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, final
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import check_type
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import Program
+
+if TYPE_CHECKING:
+    import uuid
+else:
+    uuid = lazy_module("uuid")
+
+
+@final
+@structure.slotted
+class Patched(Operation[R_co]):
+    """The operation of `free_patched`.
+
+    Attributes:
+        name: The name of the change.
+    """
+
+    name: str
+
+    @override
+    def describe(self) -> str:
+        return f"patched {quoted(self.name)}"
+
+
+def free_patched(name: str) -> Program[bool]:
+    """Choose between new and old code, so that durable runs survive a change of their steps.
+
+    Write `if (yield from free_patched("fee")):` around the new steps, and keep the old ones under
+    `else`. A run gets one answer for each name, until its `Again`. The idea is that of Temporal's
+    `workflow.patched`.
+
+    Args:
+        name: The name of the change. Use a new one for each change.
+
+    Returns:
+        A program that returns False in a durable run that passed this place before the change was
+        deployed. In all other runs, and in all other interpreters, it returns True.
+    """
+    check_type("free_patched", "name", name, str, "a string")
+    return Patched(name)

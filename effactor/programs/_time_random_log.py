@@ -1,0 +1,157 @@
+"""Operations for time, random numbers, UUIDs and logs."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING, Literal, final, get_args
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import check_choice, number
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import Program
+
+if TYPE_CHECKING:
+    import uuid
+else:
+    uuid = lazy_module("uuid")
+
+LogLevel = Literal["debug", "info", "warning", "error", "critical"]
+
+
+@final
+@structure.slotted
+class Sleep(Operation[None]):
+    """Wait for some time.
+
+    `free_sleep` creates it.
+
+    Attributes:
+        seconds: The duration.
+        is_pause: Whether a schedule has asked for it, as the backoff of a `retry` does.
+    """
+
+    seconds: float
+    is_pause: bool = False
+
+    @override
+    def describe(self) -> str:
+        return f"sleep {self.seconds:g} s"
+
+
+@final
+class Now(Operation[R_co]):
+    """Return the current time.
+
+    `free_now` creates it.
+    """
+
+    __slots__ = ()
+
+
+@final
+class Random(Operation[R_co]):
+    """Return a random number.
+
+    `free_random` creates it.
+    """
+
+    __slots__ = ()
+
+
+@final
+class Uuid(Operation[R_co]):
+    """Return a random UUID.
+
+    `free_uuid` creates it.
+    """
+
+    __slots__ = ()
+
+
+@final
+@structure.slotted
+class Log(Operation[None]):
+    """Write to the log.
+
+    `free_log` creates it.
+
+    Attributes:
+        level: The level, such as `"info"`.
+        text: The message.
+        fields: Additional data, by name.
+    """
+
+    level: LogLevel
+    text: str
+    fields: dict[str, object]
+
+    @override
+    def describe(self) -> str:
+        fields = "".join(f" {key}={quoted(value)}" for key, value in self.fields.items())
+        return f"log {self.level} {quoted(self.text)}{fields}"
+
+
+def free_sleep(duration: float) -> Program[None]:
+    """Wait for some time. The simulator advances its clock instead of waiting.
+
+    Args:
+        duration: Seconds, at least 0.
+
+    Returns:
+        A program that returns None after this time.
+
+    Raises:
+        ValueError: If it is negative or not finite.
+    """
+    return Sleep(number("free_sleep", "duration", duration))
+
+
+def free_now() -> Program[datetime]:
+    """Return the current time.
+
+    Returns:
+        A program that returns a `datetime` in UTC. In the simulator it is virtual and starts at
+        2000-01-01.
+    """
+    return Now()
+
+
+def free_random() -> Program[float]:
+    """Return a random number.
+
+    Returns:
+        A program that returns a float of at least 0 and below 1. In the simulator it depends on the
+        seed.
+    """
+    return Random()
+
+
+def free_uuid() -> Program[uuid.UUID]:
+    """Return a random UUID (version 4).
+
+    Returns:
+        A program that returns it. In the simulator it depends on the seed.
+    """
+    return Uuid()
+
+
+def free_log(level: LogLevel, text: str, **fields: object) -> Program[None]:
+    """Write to the log `effactor.program`.
+
+    Args:
+        level: `"debug"`, `"info"`, `"warning"`, `"error"` or `"critical"`.
+        text: The message.
+        fields: Additional data, by name.
+
+    Returns:
+        A program that returns None.
+
+    Raises:
+        ValueError: If *level* is none of these.
+    """
+    check_choice("free_log", "level", level, get_args(LogLevel))
+    return Log(level, text, fields)

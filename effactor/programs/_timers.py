@@ -1,0 +1,104 @@
+"""`schedule_once` and `Timer`: send a message after a delay."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Never, final
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import number
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef
+from effactor.programs._operation import Operation, a_ref
+from effactor.programs._program import Program
+from effactor.programs._typevars import A_co, M
+
+if TYPE_CHECKING:
+    from effactor import actors
+else:
+    actors = lazy_module("effactor.actors")
+
+
+@final
+@structure.slotted
+class Timer:
+    """A timer of `schedule_once`, which can be cancelled. Timers are compared by identity.
+
+    Attributes:
+        delay: The delay, in seconds.
+        ref: The receiver.
+        message: The message.
+    """
+
+    # What is left of it, and to whom it belongs, only the interpreter knows.
+
+    delay: float
+    ref: ActorRef[Any]
+    message: Any
+
+    def cancel(self) -> Program[bool]:
+        """Cancel the timer, so that the message is not sent.
+
+        Returns:
+            A program that returns True if the timer was active, else False.
+        """
+        return CancelTimer(self)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Timer of {quoted(self.message)} to {self.ref.path} after {self.delay:g} s>"
+
+    @override
+    def __reduce__(self) -> Never:
+        raise TypeError(
+            f"{self!r} cannot be pickled, because it runs in this process; let an actor keep it"
+        )
+
+
+@structure.slotted
+class ScheduleOnce(Operation[A_co]):
+    """Send a message to an actor after a delay, and return the `Timer`."""
+
+    delay: float
+    ref: ActorRef[Any]
+    message: Any
+
+    @override
+    def describe(self) -> str:
+        return f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
+
+
+@structure.slotted
+class CancelTimer(Operation[A_co]):
+    """Cancel a timer, and return whether it was active."""
+
+    timer: Timer
+
+    @override
+    def describe(self) -> str:
+        return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
+
+
+def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
+    """Send a message to an actor after a delay. The program continues at once.
+
+    The timer belongs to the actor that runs the program. It continues after the end of the handler,
+    and is cancelled when the actor restarts, stops or crashes. Outside of an actor, the timer
+    belongs to the system and is cancelled at shutdown.
+
+    Args:
+        delay: Seconds, at least 0.
+        ref: The receiver. If it has stopped by then, the message is a dead letter.
+        message: The message. Its sender is the actor or run that called `schedule_once`.
+
+    Returns:
+        A program that returns the timer.
+
+    Raises:
+        ValueError: If *delay* is negative or not finite.
+    """
+    number("schedule_once", "delay", delay)
+    a_ref("schedule_once", ref)
+    return ScheduleOnce(delay, ref, message)

@@ -1,0 +1,99 @@
+"""Write a trace as a tree of text. This is what printing a dry run or a simulated trace shows."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor._quoting import one_line
+from effactor.traces._record import seconds, sentence
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from effactor.traces._record import TraceRecord
+
+
+class _TreeLine(NamedTuple):
+    depth: int  # 0 is right below the title
+    text: str
+
+
+def _with_branches(lines: Sequence[_TreeLine]) -> list[str]:
+    """Draw the lines of a tree, in which a parent comes before its children."""
+    # The tree is drawn from the bottom, because only the later lines say if a branch continues.
+    drawn: list[str] = []
+    continues: list[bool] = []  # for each depth
+    for depth, text in reversed(lines):
+        while len(continues) <= depth:
+            continues.append(False)
+        indent = "".join("│  " if is_open else "   " for is_open in continues[:depth])
+        branch = "├─" if continues[depth] else "└─"
+        drawn.append(f"{indent}{branch} {text}")
+        continues[depth] = True
+        del continues[depth + 1 :]
+    drawn.reverse()
+    return drawn
+
+
+_TEXT_WIDTH: Final = 160  # of a line, without its branches
+
+OUTCOME_KINDS: Final = frozenset({"reply", "started", "failure"})
+
+
+def to_text(records: Sequence[TraceRecord]) -> str:
+    """Write records as a tree.
+
+    Returns:
+        The participant that acts, and a branch for each of its operations. What
+        happened inside a `named` program, and an outcome that comes at once, are
+        branches of these. With several participants each line begins with the one
+        that acts.
+    """
+    if not records:
+        return "(nothing happened)"
+    actors = {record.source for record in records if record.kind not in OUTCOME_KINDS}
+    has_one_actor = len(actors) == 1
+    title = actors.pop() if has_one_actor else f"{len(records)} records"
+    lines = _tree_lines(records, with_sources=not has_one_actor)
+    return "\n".join([title, *_with_branches(lines)])
+
+
+def _tree_lines(records: Iterable[TraceRecord], *, with_sources: bool) -> list[_TreeLine]:
+    lines: list[_TreeLine] = []
+    within: tuple[str, ...] = ()
+    clock = 0.0
+    previous: TraceRecord | None = None
+    for record in records:
+        # Each `named` program that the previous record was not inside of gets a line.
+        for depth, name in enumerate(record.within):
+            if record.within[: depth + 1] != within[: depth + 1]:
+                lines.append(_TreeLine(depth, name))
+        within = record.within
+        depth = len(within)
+        text = sentence(record)
+        if _answers(previous, record):
+            depth += 1
+        else:
+            if with_sources:
+                text = f"{record.source}: {text}"
+            if record.kind in OUTCOME_KINDS and record.target != record.source:
+                text += f" to {record.target}"
+        text = one_line(text, _TEXT_WIDTH)
+        if record.time != clock:
+            text += f"   at {seconds(record.time)}"
+            clock = record.time
+        lines.append(_TreeLine(depth, text))
+        previous = record
+    return lines
+
+
+def _answers(before: TraceRecord | None, record: TraceRecord) -> bool:
+    """Return whether *record* is the outcome of the operation right before it."""
+    return (
+        before is not None
+        and record.kind in OUTCOME_KINDS
+        and before.kind not in OUTCOME_KINDS
+        and before.source == record.target
+        and before.target == record.source
+        and before.within == record.within
+    )

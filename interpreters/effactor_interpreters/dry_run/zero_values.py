@@ -1,0 +1,197 @@
+"""The zero value of a type, which an operation returns in a dry run if it has no stub."""
+
+from __future__ import annotations
+
+import inspect
+import types
+import typing
+from collections import abc, deque
+from collections.abc import Awaitable
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from fractions import Fraction
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Literal
+from uuid import UUID
+
+from returns.future import Future, FutureResult
+from returns.io import IO, IOResult, IOSuccess
+from returns.maybe import Maybe, Nothing
+from returns.result import Result, Success
+
+from effactor._fields import names_of
+from effactor._type_hints import unaliased
+from effactor.actors._ref import ActorRef
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.outcomes import Marker
+from effactor_interpreters.fibers.synchronous import EPOCH
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+_CONTAINERS_OF_DECORATORS: Final[dict[str, Any]] = {
+    "returns.result.safe": Success,
+    "returns.maybe.maybe": Maybe,
+    "returns.io.impure": IO,
+    "returns.io.impure_safe": IOSuccess,
+    "returns.future.future": IO,
+    "returns.future.future_safe": IOSuccess,
+}
+"""For each decorator of `returns`, the container in which `free_call` gives the result."""
+
+
+def call_answer(function: Callable[..., Any]) -> Any:
+    """Return the type of the result of `free_call(function)`; `Any` if it declares none."""
+    while isinstance(function, partial):
+        function = function.func
+    if isinstance(function, type):
+        return function
+    target: Any = function if hasattr(function, "__qualname__") else type(function).__call__
+    if inspect.isroutine(target) and hasattr(target, "__wrapped__"):
+        # These decorators copy the annotations of the function, which do not name the container.
+        container = _container_of_decorator(target)
+        if container is not None:
+            return container[_declared_result(target)]
+    return _declared_result(target)
+
+
+def _container_of_decorator(function: Any) -> Any:
+    """Return the container of the outermost decorator of `returns` around a function, or None."""
+    wrapper = inspect.unwrap(
+        function, stop=lambda each: _made_by(each) in _CONTAINERS_OF_DECORATORS
+    )
+    return _CONTAINERS_OF_DECORATORS.get(_made_by(wrapper))
+
+
+def _made_by(function: Any) -> str:
+    """Name the top-level function in whose source a function is defined, whatever it wraps."""
+    if not hasattr(function, "__code__"):
+        return ""
+    module = function.__globals__.get("__name__")
+    outermost = function.__code__.co_qualname.partition(".")[0]
+    return f"{module}.{outermost}"
+
+
+def _declared_result(function: Callable[..., Any]) -> Any:
+    """Return the return annotation of a function; for an awaitable, the type of its result."""
+    try:
+        annotation = typing.get_type_hints(function).get("return", Any)
+    except Exception:  # an annotation may name what is only imported for type checkers
+        return Any
+    origin = typing.get_origin(annotation)
+    arguments = typing.get_args(annotation)
+    if origin is FutureResult:
+        return IOSuccess[arguments[0]]  # type: ignore[valid-type]
+    if origin is Future:
+        return IO[arguments[0]]  # type: ignore[valid-type]
+    if isinstance(origin, type) and issubclass(origin, Awaitable):
+        return arguments[-1]
+    return annotation
+
+
+def actor_name(factory: Any) -> str:
+    """Name the class of the actors that a factory makes."""
+    while isinstance(factory, partial):
+        factory = factory.func
+    cls = factory if isinstance(factory, type) else call_answer(factory)
+    return cls.__name__ if isinstance(cls, type) and cls is not Any else "Actor"
+
+
+NO_ZERO: Final[Any] = Marker("NO_ZERO")
+"""Returned by `zero` for a type without a zero value."""
+
+_FIXED: Final[dict[Any, Any]] = {
+    None: None,
+    types.NoneType: None,
+    datetime: EPOCH,
+    date: EPOCH.date(),
+    time: time(),
+    timedelta: timedelta(),
+    UUID: UUID(int=0),
+    Decimal: Decimal(),
+    Fraction: Fraction(),
+}
+
+_EMPTY: Final[dict[Any, Callable[[], Any]]] = {
+    cls: cls
+    for cls in (
+        *(bool, int, float, complex, str, bytes, bytearray),
+        *(list, dict, tuple, set, frozenset, deque),
+    )
+}
+
+_ABSTRACT: Final[dict[Any, type[Any]]] = {
+    **dict.fromkeys((abc.Iterable, abc.Collection, abc.Sequence, abc.MutableSequence), list),
+    **dict.fromkeys((abc.Mapping, abc.MutableMapping), dict),
+    **dict.fromkeys((abc.Set, abc.MutableSet), set),
+}
+
+_WRAPPERS: Final[dict[Any, Callable[[object], object]]] = {
+    Result: Success,
+    Success: Success,
+    IOResult: IOSuccess,
+    IOSuccess: IOSuccess,
+    IO: IO,
+}
+"""The containers of `returns` whose zero value holds the zero value of their first parameter."""
+
+
+def zero(annotation: Any) -> Any:
+    """Return the zero value of a type: always the same, and a new object where it can change.
+
+    Returns:
+        None, False, 0, an empty text or container; None for an optional type, else
+        the first member of a union that has a zero; the first member of a literal
+        or enum; a fixed date, time or UUID; an instance of a class whose fields all
+        have defaults; a success or `Nothing` of `returns`. `NO_ZERO` if the type has none of these.
+    """
+    if typing.get_origin(annotation) is typing.Annotated:
+        return zero(annotation.__origin__)
+    if isinstance(annotation, typing.NewType):
+        return zero(annotation.__supertype__)
+    if (plain := unaliased(annotation)) is not annotation:
+        return zero(plain)
+    if annotation in _EMPTY:
+        return _EMPTY[annotation]()
+    if annotation in _FIXED:
+        return _FIXED[annotation]
+    origin = typing.get_origin(annotation)
+    arguments = typing.get_args(annotation)
+    if origin is Literal:
+        return arguments[0]
+    if origin is typing.Union or origin is types.UnionType:
+        if types.NoneType in arguments:
+            return None
+        zeros = (zero(member) for member in arguments)
+        return next((z for z in zeros if z is not NO_ZERO), NO_ZERO)
+    if origin is Maybe:
+        return Nothing
+    if origin in _WRAPPERS:
+        content = zero(arguments[0])
+        return NO_ZERO if content is NO_ZERO else _WRAPPERS[origin](content)
+    if origin is tuple and arguments and Ellipsis not in arguments:
+        members = tuple(zero(member) for member in arguments)
+        return NO_ZERO if NO_ZERO in members else members
+    cls: Any = annotation if origin is None else origin
+    cls = _ABSTRACT.get(cls, cls)
+    return _instance(cls) if isinstance(cls, type) else NO_ZERO
+
+
+def _instance(cls: Any) -> Any:
+    if issubclass(cls, Enum):
+        return next(iter(cls), NO_ZERO)
+    if typing.is_typeddict(cls):
+        return NO_ZERO if cls.__required_keys__ else cls()
+    if names_of(cls) is not None:
+        known = not issubclass(cls, BaseException | ActorRef | Program)
+        return _made(cls) if known else NO_ZERO
+    return NO_ZERO if _EMPTY.keys().isdisjoint(cls.__mro__) else _made(cls)
+
+
+def _made(cls: type[Any]) -> Any:
+    try:
+        return cls()
+    except Exception:  # it needs arguments; and a constructor of the user's may raise anything
+        return NO_ZERO

@@ -1,0 +1,81 @@
+"""The kinds of outcomes inside a fiber, and the markers and exceptions that steer the engine."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from typing_extensions import override
+
+# Kinds of outcomes while they travel down the frames.
+SUCCESS: Final = 0
+FAILURE: Final = 1
+DEFECT: Final = 2
+INTERRUPT: Final = 3
+EVALUATE: Final = 4  # none yet: there is a program to evaluate first
+GIVEN: Final = 5  # an outcome that is taken back if an interrupt comes first
+FORKED: Final = 6  # as `EVALUATE`, before the first turn of a fork
+
+FUEL: Final = 4096
+"""Nodes that a fiber evaluates before its interpreter is asked whether to go on."""
+
+
+NAMES: Final = 32
+"""Names that a fiber keeps: a program that calls itself may be inside thousands."""
+
+
+class Marker:
+    """A marker, which is equal to no message and no reply."""
+
+    __slots__ = ("_name",)
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    @override
+    def __repr__(self) -> str:
+        return self._name
+
+
+SUSPENDED: Final[Any] = Marker("SUSPENDED")
+"""What an operation's function returns if it resumes the fiber later."""
+
+LATER: Final[Any] = Marker("LATER")
+"""What the function for `AtOnce` returns if others must have their turn first."""
+
+
+class AtOnce:
+    """In an interpreter's table: runs a branch that is an `AskEphemeral`, without a fiber.
+
+    Such branches are many and short, and a fiber would cost more than what it runs. The
+    function takes the node, the owner, the fiber that waits for the branch, and that fiber again
+    as the branch's parent. It returns a tuple of the result alone; a fiber that goes on with the
+    branch; `LATER`; or None if the branch needs a fiber from the start.
+    """
+
+
+class OperationFailed(Exception):  # a signal to the engine, not an error
+    """Raised by an operation's function to make the operation fail with *error*."""
+
+    def __init__(self, error: Any) -> None:
+        super().__init__(error)
+        self.error = error
+
+
+class Abandoned(BaseException):
+    """Carries an error past the program, which must not catch it, to the caller."""
+
+    def __init__(self, error: Exception) -> None:
+        super().__init__(error)
+        self.error = error
+
+
+FATAL: Final = (KeyboardInterrupt, SystemExit, GeneratorExit, Abandoned)
+"""Exceptions that end the process, or the frame, and not only what raised them."""
+
+
+class Interruption(BaseException):
+    """What an interrupted do-block sees raised at its `yield from`.
+
+    Like asyncio's CancelledError it is no Exception, so that `except Exception`
+    does not swallow it; a block that does swallow it ends all the same.
+    """
