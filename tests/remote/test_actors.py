@@ -128,7 +128,9 @@ def test_an_ask_reaches_another_process_and_its_failures_come_back(run: Run) -> 
             return declared.value, raised.value.__notes__, failure
 
     declared, notes, failure = run(scenario)
-    assert (type(declared), str(declared), declared.left) == (NoStock, "only 5 of tea", 5)
+    assert type(declared) is NoStock
+    assert str(declared) == "only 5 of tea"
+    assert declared.left == 5
     assert "in redis://localhost/shop/inventory, another process:" in notes[0]
     assert "in reserve\n" in notes[0]  # the traceback
     assert isinstance(failure, HandlerFailed)
@@ -137,8 +139,9 @@ def test_an_ask_reaches_another_process_and_its_failures_come_back(run: Run) -> 
 
 def test_ask_stream_names_the_way_out_and_ask_gives_the_items(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
+        broker = connect()
         async with (
-            ActorSystem("shop", broker=(broker := connect())) as shop,
+            ActorSystem("shop", broker=broker) as shop,
             ActorSystem("web", broker=connect()) as web,
         ):
             await shop.spawn(Inventory, "inventory")
@@ -207,8 +210,8 @@ def test_nobody_there_is_said_at_once(run: Run) -> None:
             with pytest.raises(ActorNotFound, match="inventry") as not_found:
                 await web.get_actor(nearly)
             assert "inventory" not in str(not_found.value)
-            found = await web.run_free(free_lookup(nearly).attempt())
-            assert isinstance(found.failure(), ActorNotFound)
+            lookup = await web.run_free(free_lookup(nearly).attempt())
+            assert isinstance(lookup.failure(), ActorNotFound)
             errors: list[str] = []
             for path in (nearly, f"{SERVER}/store/inventory"):
                 with pytest.raises(ActorStopped) as stopped:
@@ -216,12 +219,12 @@ def test_nobody_there_is_said_at_once(run: Run) -> None:
                 errors.append(str(stopped.value))
             await web.tell(ActorRef.at(f"{SERVER}/store/inventory"), Wait(1))
             await asyncio.sleep(1)
-            return errors, [letter.reason for letter in web.dead_letters]
+            return errors, [dead_letter.reason for dead_letter in web.dead_letters]
 
-    (missing, no_system), letters = run(scenario)
+    (missing, no_system), reasons = run(scenario)
     assert missing.startswith("/shop/inventry does not exist; the message")  # and no other name
     assert "no process has a system named 'store'" in no_system
-    assert letters == ["is unreachable: no process has a system named 'store'"]
+    assert reasons == ["is unreachable: no process has a system named 'store'"]
 
 
 async def test_among_many_actors_a_missing_one_is_compared_with_none(
@@ -231,7 +234,7 @@ async def test_among_many_actors_a_missing_one_is_compared_with_none(
         await system.spawn(Inventory, f"session-{number}")
     monkeypatch.delattr("difflib.get_close_matches")
     await system.tell(ActorRef[Any].at("/session-50"), Wait(0))
-    assert [letter.reason for letter in system.dead_letters] == ["does not exist"]
+    assert [dead_letter.reason for dead_letter in system.dead_letters] == ["does not exist"]
 
 
 def test_two_systems_of_one_name_are_told_apart_by_nobody(run: Run) -> None:
@@ -258,7 +261,8 @@ def test_an_ask_whose_process_has_gone_ends(run: Run) -> None:
             await asyncio.sleep(1)  # until it has connected
             asked = asyncio.ensure_future(web.ask(ActorRef.at(INVENTORY), Wait(10_000)))
             await asyncio.sleep(1)
-            for task in broker.session._tasks:  # pyright: ignore[reportPrivateUsage] # it neither says nor hears anything any more
+            # From now on, the process neither sends nor receives.
+            for task in broker.session._tasks:  # pyright: ignore[reportPrivateUsage]
                 task.cancel()
             with pytest.raises(AskLost):
                 await asked
@@ -352,10 +356,11 @@ def test_errors_of_python_and_effactor_come_back_as_they_were_raised(run: Run) -
             return await asyncio.gather(*asks, return_exceptions=True)
 
     *same, escaped = run(scenario)
-    assert [(repr(each), str(each)) for each in same] == [
-        (repr(each), str(each)) for each in ERRORS[:-1]
+    assert [(repr(error), str(error)) for error in same] == [
+        (repr(error), str(error)) for error in ERRORS[:-1]
     ]
-    assert (type(escaped), str(escaped)) == (ValueError, "a file name that is no text: \udcff")
+    assert type(escaped) is ValueError
+    assert str(escaped) == "a file name that is no text: \udcff"
 
 
 def test_a_tell_without_waiting_is_confirmed_before_the_system_ends(run: Run) -> None:

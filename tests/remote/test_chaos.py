@@ -59,7 +59,9 @@ class Cluster:
         start_redis: Callable[..., RedisServer],
         start_proxy: Callable[[int], Proxy],
     ) -> None:
-        self.folder, self.start_proxy, self._start_redis = folder, start_proxy, start_redis
+        self.folder = folder
+        self.start_proxy = start_proxy
+        self._start_redis = start_redis
         self.history = History(folder / "history")
         self.server = self.new_server()
         self.proxies = [start_proxy(self.server.port) for _ in range(SLOTS)]
@@ -97,7 +99,8 @@ class Cluster:
     def use(self, server: RedisServer) -> None:
         self.server = server
         for proxy in self.proxies:
-            proxy.target, proxy.refuses = server.port, False
+            proxy.target = server.port
+            proxy.refuses = False
 
     def kill_server(self) -> None:
         for proxy in self.proxies:
@@ -120,7 +123,8 @@ class Cluster:
 
     def busy_slot(self) -> int:
         """Return the slot that has the mailbox, with its handlers kept at work if there is any."""
-        slot, since = self.history.slots[self.history.mailbox_holder], monotonic()
+        slot = self.history.slots[self.history.mailbox_holder]
+        since = monotonic()
         self.hold(slot).touch()
 
         def is_busy() -> bool:
@@ -137,7 +141,8 @@ class Cluster:
         end = monotonic() + HANG
         while True:
             self.history.read()
-            if not (left := missing()):
+            left = missing()
+            if not left:
                 return
             ended = list(filter(self._processes.has_ended, self.workers.values()))
             assert not ended, f"{ended} ended by itself\n{self.story()}"
@@ -188,7 +193,8 @@ def any_slot() -> int:
 
 
 def kill_a_worker(cluster: Cluster) -> None:
-    began, slot = monotonic(), cluster.busy_slot()
+    began = monotonic()
+    slot = cluster.busy_slot()
     cluster.end(slot, signal.SIGKILL)
     cluster.start(slot)
     cluster.history.faults.append(Fault(CRASH, began, monotonic(), frozenset({slot})))
@@ -219,7 +225,8 @@ def restart_the_workers_in_order(cluster: Cluster) -> None:
 
 
 def shut_down_a_worker_in_a_short_outage(cluster: Cluster) -> None:
-    with cluster.fault(SHUTDOWN, slot := any_slot()):
+    slot = any_slot()
+    with cluster.fault(SHUTDOWN, slot):
         with cluster.fault(SHORT, slot):
             proxy = cluster.proxies[slot]
             proxy.refuses = True
@@ -233,14 +240,16 @@ def shut_down_a_worker_in_a_short_outage(cluster: Cluster) -> None:
 
 
 def pause_a_worker_briefly(cluster: Cluster) -> None:
-    with cluster.fault(SHORT, slot := any_slot()):
+    slot = any_slot()
+    with cluster.fault(SHORT, slot):
         os.kill(cluster.workers[slot], signal.SIGSTOP)
         briefly()
         os.kill(cluster.workers[slot], signal.SIGCONT)
 
 
 def pause_a_worker_for_long(cluster: Cluster) -> None:
-    began, slot = monotonic(), cluster.busy_slot()
+    began = monotonic()
+    slot = cluster.busy_slot()
     os.kill(cluster.workers[slot], signal.SIGSTOP)
     for_long()
     cluster.hold(slot).unlink()
@@ -268,7 +277,8 @@ def silence_the_connections(cluster: Cluster) -> None:
 
 
 def cut_off_a_worker_for_long(cluster: Cluster) -> None:
-    with cluster.fault(LONG, slot := any_slot()):
+    slot = any_slot()
+    with cluster.fault(LONG, slot):
         proxy = cluster.proxies[slot]
         proxy.swallows = True
         proxy.silence()
@@ -324,7 +334,8 @@ def catch_up(replica: RedisServer, primary: RedisServer) -> None:
 
 
 def new_replica(cluster: Cluster, port: int) -> RedisServer:
-    primary, replica = cluster.server, cluster.new_server()
+    primary = cluster.server
+    replica = cluster.new_server()
     replica.follow(port)
     rewrites = "aof_rewrite_in_progress", "aof_rewrite_scheduled"  # then its file has everything
     block_until(lambda: all(replica.info(name) == "0" for name in rewrites))
@@ -334,7 +345,8 @@ def new_replica(cluster: Cluster, port: int) -> RedisServer:
 
 def fail_over_as_planned(cluster: Cluster) -> None:
     """The steps of FAILOVER, which itself waits up to a second: too long for this timeout."""
-    old, new = cluster.server, new_replica(cluster, cluster.server.port)
+    old = cluster.server
+    new = new_replica(cluster, cluster.server.port)
     with cluster.fault(SHORT):
         old.do("CLIENT", "PAUSE", 1_000_000, "WRITE")
         catch_up(new, old)
@@ -366,7 +378,8 @@ def fill_the_server(cluster: Cluster) -> None:
     cluster.prove()
     with cluster.fault(FULL):
         cluster.server.do("CONFIG", "SET", "maxmemory", 1)
-        with cluster.fault(SHUTDOWN, slot := any_slot()):
+        slot = any_slot()
+        with cluster.fault(SHUTDOWN, slot):
             assert cluster.end(slot, signal.SIGTERM) == 0, cluster.story()
             cluster.start(slot)
         sleep(LEASE)
@@ -400,7 +413,7 @@ FAULTS: Final = [
 async def totals(store: Path, deposits: list[Trace]) -> list[int]:
     """Return the total after each deposit and one more. Those without a reply are sent again."""
     async with ActorSystem(store=store) as system:
-        replies = [each.reply or await deposit(system, each.name) for each in deposits]
+        replies = [trace.reply or await deposit(system, trace.name) for trace in deposits]
         return [total for _, total in [*replies, await deposit(system, "the last")]]
 
 
@@ -417,10 +430,13 @@ def test_the_promises_of_the_guide_hold_under_every_fault(
             cluster.start(*range(SLOTS))
         cluster.prove()
         for fault in random.sample(FAULTS, len(FAULTS)):
-            cluster.done.append((began := monotonic(), fault.__name__))
+            began = monotonic()
+            cluster.done.append((began, fault.__name__))
             fault(cluster)
             is_grave = any(f.row != SHORT and f.ended > began for f in cluster.history.faults)
-            if not (round_ % 2 and is_grave and random.random() < 0.7):
+            allows_overlap = round_ % 2 == 1
+            skips_proof = allows_overlap and is_grave and random.random() < 0.7
+            if not skips_proof:
                 cluster.prove()
         cluster.prove()
         cluster.prove()
@@ -433,8 +449,8 @@ def test_the_promises_of_the_guide_hold_under_every_fault(
     assert not counts, "\n".join([*examples.values(), cluster.story()])
 
     deposits = [trace for trace in history.traces.values() if trace.way == "persistent"]
-    found = asyncio.run(totals(tmp_path / "store.db", deposits))
-    assert sorted(found) == list(range(1, len(deposits) + 2)), cluster.story()
+    stored_totals = asyncio.run(totals(tmp_path / "store.db", deposits))
+    assert sorted(stored_totals) == list(range(1, len(deposits) + 2)), cluster.story()
 
     assert not capfd.readouterr().err
     assert " asyncio " not in (tmp_path / "log").read_text(encoding="utf-8"), cluster.story()

@@ -37,7 +37,8 @@ class Network:
     """The way of one process to the server."""
 
     def __init__(self, server: RedisModel) -> None:
-        self.server = self._reached = server
+        self.server = server
+        self._reached = server
         self._clients: list[Any] = []
 
     def new_client(self) -> Any:
@@ -63,7 +64,8 @@ async def process(name: str, server: Any) -> AsyncGenerator[ActorSystem]:
 def test_an_ask_is_lost_if_the_server_has_forgotten_it(world: World) -> None:
     async def scenario(_: ActorSystem) -> int:
         server = RedisModel()
-        async with process("shop", shop := Network(server)), process("web", server) as web:
+        shop = Network(server)
+        async with process("shop", shop), process("web", server) as web:
             await web.ask(CLERK, 0)
             outage = asyncio.ensure_future(shop.cut(1))
             await asyncio.sleep(0.1)
@@ -99,7 +101,8 @@ def test_an_ask_is_not_repeated_if_the_server_has_forgotten_that_it_was_sent(wor
 def test_in_a_long_outage_asks_are_lost_and_tells_wait(world: World, later: float) -> None:
     async def scenario(_: ActorSystem) -> Any:
         server = RedisModel()
-        async with process("shop", shop := Network(server)), process("web", server) as web:
+        shop = Network(server)
+        async with process("shop", shop), process("web", server) as web:
             await web.ask(CLERK, 0)
             server.stop()
             await asyncio.sleep(1)
@@ -119,8 +122,10 @@ def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World)
         server = RedisModel()
         async with process("shop", server) as shop, process("web", server) as web:
             await web.ask(CLERK, 0)
-            brokers: Any = system_of(shop).topics.broker, system_of(web).topics.broker
-            inbox, session = brokers[0].session.inbox, brokers[1].session
+            shop_broker: Any = system_of(shop).topics.broker
+            web_broker: Any = system_of(web).topics.broker
+            inbox = shop_broker.session.inbox
+            session = web_broker.session
             clerk = await web.get_actor(CLERK.path)
             session.send(("DEL", inbox.key))  # it expires, and is there again a moment later
             first = clerk.ask_nowait(0)
@@ -128,14 +133,18 @@ def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World)
             return await asyncio.gather(first, clerk.ask_nowait(0), return_exceptions=True)
 
     first, second = world.run(scenario)
-    assert (type(first), second) == (ActorStopped, 2)
+    assert type(first) is ActorStopped
+    assert second == 2
 
 
 async def test_a_process_without_its_server_stops_its_virtual_actors(world: World) -> None:
     server = RedisModel()
-    async with process("shop", away := Network(server)) as a, process("shop", server) as b:
-        one, other = (VirtualActorRegistry(each, RedisRegistryStore()) for each in (a, b))
-        assert [await each.ask(Clerk, "ada", 0) for each in (one, other)] == [1, 2]
+    away = Network(server)
+    async with process("shop", away) as a, process("shop", server) as b:
+        one = VirtualActorRegistry(a, RedisRegistryStore())
+        other = VirtualActorRegistry(b, RedisRegistryStore())
+        assert await one.ask(Clerk, "ada", 0) == 1
+        assert await other.ask(Clerk, "ada", 0) == 2
         outage = asyncio.ensure_future(away.cut(60))
         await asyncio.sleep(10.1)
         assert not one.is_active(Clerk, "ada")
@@ -151,14 +160,18 @@ def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -
             await asyncio.sleep(30)
 
     async def scenario(_: ActorSystem) -> Any:
-        server, slow, other = RedisModel(), Slow(), Clerk()
-        async with process("a", away := Network(server)) as a, process("b", server) as b:
-            boxes = [RedisMailbox(system_of(each).topics.broker, "box", lease=4) for each in (a, b)]
-            starting = asyncio.ensure_future(a.spawn(lambda: slow, "slow", mailbox=boxes[0]))
+        server = RedisModel()
+        slow = Slow()
+        other = Clerk()
+        away = Network(server)
+        async with process("a", away) as a, process("b", server) as b:
+            box_of_a = RedisMailbox(system_of(a).topics.broker, "box", lease=4)
+            box_of_b = RedisMailbox(system_of(b).topics.broker, "box", lease=4)
+            starting = asyncio.ensure_future(a.spawn(lambda: slow, "slow", mailbox=box_of_a))
             await asyncio.sleep(1)
             await a.tell("/slow", 0)
             await asyncio.sleep(1)
-            await b.spawn(lambda: other, mailbox=boxes[1])
+            await b.spawn(lambda: other, mailbox=box_of_b)
             await away.cut(60)
             await starting
         return slow.count, other.count

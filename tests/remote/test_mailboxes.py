@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import AsyncExitStack
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 from unittest.mock import ANY
 
 import pytest
@@ -32,29 +32,46 @@ if TYPE_CHECKING:
 WORKER = "redis://localhost/shop/worker"
 
 
+class Begun(NamedTuple):
+    message: int | str
+    lease: Any
+
+
+class Handled(NamedTuple):
+    message: int | str
+    id: str
+
+
+Log: TypeAlias = list[Begun | Handled]
+
+
 class Worker(Actor[int | str]):
     """Keeps what it handles, with the id of each message."""
 
-    def __init__(self, log: list[Any], seconds: float = 0) -> None:
+    def __init__(self, log: Log, seconds: float = 0) -> None:
         self.log = log
         self.seconds = seconds
 
     async def on_receive(self, message: int | str) -> str:
-        self.log.append(("begins", message, self.context.message.headers.get("lease")))
+        self.log.append(Begun(message, self.context.message.headers.get("lease")))
         await asyncio.sleep(self.seconds)
         if message == "bad":
             raise ValueError(message)
-        self.log.append((message, self.context.message.id))
+        self.log.append(Handled(message, self.context.message.id))
         return f"done {message}"
 
 
-def handled_in(log: list[Any]) -> list[Any]:
-    return [each[0] for each in log if each[0] != "begins"]
+def begun_in(log: Log) -> list[int | str]:
+    return [entry.message for entry in log if isinstance(entry, Begun)]
+
+
+def handled_in(log: Log) -> list[int | str]:
+    return [entry.message for entry in log if isinstance(entry, Handled)]
 
 
 def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
-        log: list[Any] = []
+        log: Log = []
         async with ActorSystem("shop", broker=connect()) as shop:
             box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 1), "worker", mailbox=box)
@@ -70,18 +87,18 @@ def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
         return log
 
     log = run(scenario)
-    assert [each[1] for each in log if each[0] == "begins"] == [0, 1, 1, 2, 3, "last"]
-    leases = [each[2] for each in log if each[0] == "begins"]
+    assert begun_in(log) == [0, 1, 1, 2, 3, "last"]
+    leases = [entry.lease for entry in log if isinstance(entry, Begun)]
     assert leases == sorted(leases)
     assert leases[1] < leases[2]  # the same message, after another actor has taken over
-    handled = [each for each in log if each[0] != "begins"]
-    assert [message for message, _ in handled] == [0, 1, 2, 3, "last"]
-    assert len({name for _, name in handled if name.startswith("inbox/0/")}) == 5
+    assert handled_in(log) == [0, 1, 2, 3, "last"]
+    ids = {entry.id for entry in log if isinstance(entry, Handled)}
+    assert len({id_ for id_ in ids if id_.startswith("inbox/0/")}) == 5
 
 
 def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
-        logs: tuple[list[Any], ...] = ([], [])
+        logs: tuple[Log, ...] = ([], [])
         async with AsyncExitStack() as stack:
             workers: list[ActorRef[int | str]] = []
             for log in logs:
@@ -94,7 +111,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
             (busy,) = [number for number, log in enumerate(logs) if log]
             await workers[busy].stop("now")
             await asyncio.sleep(10)
-        return logs[busy], logs[not busy]
+        return logs[busy], logs[1 - busy]
 
     first, second = run(scenario)
     assert handled_in(first + second) == list(range(10))
@@ -104,18 +121,18 @@ def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
             box = RedisMailbox(system_of(shop).topics.broker, "inbox", max_attempts=3)
-            log: list[Any] = []
+            log: Log = []
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             with pytest.raises(ValueError, match="bad"):
-                await worker.ask("bad")  # who hears of it, so it is not tried again
+                await worker.ask("bad")  # the asker gets the error, so there is no second attempt
             await worker.tell("bad")
             assert await worker.ask("good") == "done good"
-            return [each[1] for each in log if each[0] == "begins"], list(shop.dead_letters)
+            return begun_in(log), list(shop.dead_letters)
 
-    begun, (letter,) = run(scenario)
+    begun, (dead_letter,) = run(scenario)
     assert begun == ["bad", "bad", "bad", "bad", "good"]
-    assert letter.reason.startswith("inbox/0/")
-    assert letter.reason.endswith(" failed 3 times, the last time with ValueError('bad')")
+    assert dead_letter.reason.startswith("inbox/0/")
+    assert dead_letter.reason.endswith(" failed 3 times, the last time with ValueError('bad')")
 
 
 @pytest.mark.parametrize("overflow", ["block", "reject", "drop_newest", "drop_oldest"])
@@ -126,7 +143,7 @@ def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any, sender: str) -
             ActorSystem("shop", broker=connect()) as shop,
             ActorSystem("web", broker=connect()) as web,
         ):
-            log: list[Any] = []
+            log: Log = []
             box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2, overflow=overflow)
             worker = await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             await worker.tell(0)
@@ -143,7 +160,7 @@ def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any, sender: str) -
                 except MailboxFull:
                     rejected.append(number)
             await asyncio.sleep(60)
-            dead = [letter.message for letter in (*shop.dead_letters, *web.dead_letters)]
+            dead = [dead_letter.message for dead_letter in (*shop.dead_letters, *web.dead_letters)]
             return handled_in(log), rejected, dead
 
     expected: dict[str, Any] = {
@@ -164,7 +181,7 @@ def test_a_tell_from_another_process_follows_the_rule_of_a_mailbox_in_memory(
             ActorSystem("shop", broker=connect()) as shop,
             ActorSystem("web", broker=connect()) as web,
         ):
-            log: list[Any] = []
+            log: Log = []
             box = MemoryMailbox(1, overflow=overflow)
             await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             worker = await web.get_actor(WORKER)
@@ -174,17 +191,22 @@ def test_a_tell_from_another_process_follows_the_rule_of_a_mailbox_in_memory(
             worker.tell_nowait(2)
             ended = await web.run_free(free_tell(worker, 3).exit())
             await asyncio.sleep(60)
-            return handled_in(log), repr(ended), [letter.message for letter in web.dead_letters]
+            return (
+                handled_in(log),
+                repr(ended),
+                [dead_letter.message for dead_letter in web.dead_letters],
+            )
 
     handled, ended, dead = run(scenario)
-    assert (handled, dead) == ([0, 1, 3] if overflow == "block" else [0, 1], [2])
+    assert handled == ([0, 1, 3] if overflow == "block" else [0, 1])
+    assert dead == [2]
     assert ("MailboxFull" in ended) == (overflow == "reject")
 
 
 def test_no_message_overtakes_one_that_waits_for_room(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
-            log: list[Any] = []
+            log: Log = []
             box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2)
             worker = await shop.spawn(lambda: Worker(log, 0.03), "worker", mailbox=box)
             for number in range(10):
@@ -198,7 +220,7 @@ def test_no_message_overtakes_one_that_waits_for_room(run: Run) -> None:
 
 def test_an_ask_gets_its_reply_from_the_actor_that_takes_the_messages(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
-        logs: tuple[list[Any], ...] = ([], [])
+        logs: tuple[Log, ...] = ([], [])
         async with AsyncExitStack() as stack:
             replies: list[str] = []
             for log in logs:
@@ -215,7 +237,7 @@ def test_an_ask_gets_its_reply_from_the_actor_that_takes_the_messages(run: Run) 
 
 def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
-        log: list[Any] = []
+        log: Log = []
         async with ActorSystem("shop", broker=connect()) as shop:
             box = RedisMailbox(system_of(shop).topics.broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
@@ -224,7 +246,7 @@ def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(ru
             await worker.stop("now")
             errors = await asyncio.gather(*asks, return_exceptions=True)
             worker = await shop.spawn(lambda: Worker(log), mailbox=box)
-            return [type(each) for each in errors], await worker.ask(3), handled_in(log)
+            return [type(error) for error in errors], await worker.ask(3), handled_in(log)
 
     assert run(scenario) == ([AskLost, AskLost], "done 3", [1, 2, 3])
 
@@ -246,7 +268,7 @@ def test_an_ask_whose_message_is_dropped_ends(run: Run) -> None:
 
 def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
-        log: list[Any] = []
+        log: Log = []
         async with AsyncExitStack() as stack:
             workers: list[ActorRef[int | str]] = []
             for _ in range(2):
@@ -255,9 +277,9 @@ def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
                 workers.append(await system.spawn(lambda: Worker(log, 7), mailbox=box))
             await workers[0].tell(1)
             await asyncio.sleep(30)
-        return [each[0] for each in log]
+        return log
 
-    assert run(scenario) == ["begins", 1]
+    assert run(scenario) == [Begun(1, lease=ANY), Handled(1, id=ANY)]
 
 
 def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
@@ -285,13 +307,13 @@ def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
 def test_a_message_that_has_waited_longer_than_its_time_to_live_is_dropped() -> None:
     async def scenario() -> Any:
         async with ActorSystem("shop") as shop:
-            log: list[Any] = []
+            log: Log = []
             box = RedisMailbox(RedisModel(), "inbox")
             worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
             for number, seconds in enumerate((5, 5, 15)):
                 await worker.tell(number, options=SendOptions(time_to_live=seconds))
             await asyncio.sleep(60)
-            return handled_in(log), [letter.message for letter in shop.dead_letters]
+            return handled_in(log), [dead_letter.message for dead_letter in shop.dead_letters]
 
     assert simulate(scenario, max_delay=0).value == ([0, 2], [1])
 
@@ -318,13 +340,13 @@ def test_to_wait_for_room_in_the_own_mailbox_is_a_deadlock(run: Run, maxlen: int
 
 
 @pytest.mark.parametrize("kind", ["memory", "redis"])
-def test_a_tell_whose_sender_stops_waiting_for_room_is_withdrawn(run: Run, kind: str) -> None:
+def test_a_tell_whose_sender_stops_waiting_for_room_is_cancelled(run: Run, kind: str) -> None:
     async def scenario(connect: Connect) -> Any:
         async with (
             ActorSystem("shop", broker=connect()) as shop,
             ActorSystem("web", broker=connect()) as web,
         ):
-            log: list[Any] = []
+            log: Log = []
             box = (
                 RedisMailbox(system_of(shop).topics.broker, "a", 2)
                 if kind == "redis"

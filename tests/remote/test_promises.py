@@ -51,10 +51,10 @@ def worker(url: str, kind: str, life: str) -> Generator[Iterator[str]]:
 
 def until(lines: Iterator[str], last: str) -> list[str]:
     """Return the lines up to one that begins in some way."""
-    found: list[str] = []
-    while not found or not found[-1].startswith(last):
-        found.append(next(lines))
-    return [line for line in found if line != "ready"]
+    taken: list[str] = []
+    while not taken or not taken[-1].startswith(last):
+        taken.append(next(lines))
+    return [line for line in taken if line != "ready"]
 
 
 def publish(url: str, *some: int) -> None:
@@ -101,7 +101,7 @@ async def test_a_tell_to_a_killed_process_is_a_dead_letter(server: RedisServer) 
         until(lines, "ready")
     async with ActorSystem(broker=RedisBroker(server.url, session_timeout=2)) as system:
         await send(system, "plain", server.url, 1)
-    assert [letter.message for letter in system.dead_letters] == [1]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [1]
 
 
 async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
@@ -154,7 +154,8 @@ KINDS = ["plain", "mailbox", "topic", "group"]
 @pytest.mark.parametrize("kind", KINDS)
 async def test_what_a_killed_sender_has_sent_is_handled(server: RedisServer, kind: str) -> None:
     async with ActorSystem("workers", broker=RedisBroker(server.url)) as system:
-        await (actor := Gated(kind)).start_in(system)
+        actor = Gated(kind)
+        await actor.start_in(system)
         with worker(server.url, kind, "sender") as lines:
             await asyncio.to_thread(until, lines, "ready")
         actor.allowed.set()
@@ -175,7 +176,8 @@ def test_a_server_that_restarts_loses_stored_messages_only_with_its_data(
             ActorSystem("workers", broker=RedisBroker(time)) as workers,
             ActorSystem("web", broker=RedisBroker(time)) as web,
         ):
-            await (actor := Gated(kind)).start_in(workers)
+            actor = Gated(kind)
+            await actor.start_in(workers)
             for number in (1, 2):  # the first is in its handler, and the second waits
                 await send(web, kind, "redis://localhost", number)
                 await asyncio.sleep(1)
@@ -204,14 +206,15 @@ def test_messages_wait_while_the_server_is_gone(server: RedisServer, kind: str) 
             ActorSystem("workers", broker=RedisBroker(time)) as workers,
             ActorSystem("web", broker=RedisBroker(time)) as web,
         ):
-            box = (
-                RedisMailbox(system_of(workers).topics.broker, "box") if kind == "mailbox" else None
-            )
+            box = None
+            if kind == "mailbox":
+                box = RedisMailbox(system_of(workers).topics.broker, "box")
             ref = await workers.spawn(Worker, "worker", mailbox=box)
             target = ref if kind == "mailbox" else WORKER
             assert await web.ask(WORKER, 1) == 1
             server.stop()
-            asked = asyncio.ensure_future((workers if box else web).ask(target, 3))
+            sender = workers if kind == "mailbox" else web
+            asked = asyncio.ensure_future(sender.ask(target, 3))
             await asyncio.sleep(5)
             assert not asked.done()
             server.start()

@@ -34,8 +34,8 @@ def worker(connect: Connect, heard: list[str]) -> tuple[faust.App, StreamAgent[A
 
     @app.agent(changes, name="change")
     async def change(stream: faust.StreamT[str]) -> None:
-        async for each in stream:
-            heard.append(each)  # noqa: PERF401 - one by one
+        async for text in stream:
+            heard.append(text)  # noqa: PERF401 - one by one
 
     return app, add
 
@@ -43,7 +43,8 @@ def worker(connect: Connect, heard: list[str]) -> tuple[faust.App, StreamAgent[A
 def test_workers_share_events_and_tables_also_when_one_stops(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         heard: list[str] = []
-        (first, _), (second, _) = worker(connect, heard), worker(connect, heard)
+        first, _ = worker(connect, heard)
+        second, _ = worker(connect, heard)
         _, add = worker(connect, heard)  # which only asks
         await first.start()
         await second.start()

@@ -60,12 +60,14 @@ def test_an_actor_lives_in_the_process_that_needs_it_first(world: World) -> None
         async with AsyncExitStack() as stack:
             registries = [await _process(stack, server) for _ in range(3)]
             told = [
-                await each.ask(Cart, "ada", name)
-                for each, name in zip(registries, "abc", strict=True)
+                await registry.ask(Cart, "ada", name)
+                for registry, name in zip(registries, "abc", strict=True)
             ]
             await registries[1].tell(Cart, "ada", "slow")
-            later = await asyncio.gather(*(each.ask(Cart, "ada", "d") for each in registries))
-            where = [each.is_active(Cart, "ada") for each in registries]
+            later = await asyncio.gather(
+                *(registry.ask(Cart, "ada", "d") for registry in registries)
+            )
+            where = [registry.is_active(Cart, "ada") for registry in registries]
             return told, max(map(len, later)), where
 
     told, most, where = world.run(scenario)
@@ -78,7 +80,8 @@ def test_when_its_process_has_ended_it_starts_in_another(world: World) -> None:
     async def scenario(_: ActorSystem) -> Any:
         server = RedisModel()
         async with AsyncExitStack() as stack, AsyncExitStack() as first:
-            one, other = await _process(first, server), await _process(stack, server)
+            one = await _process(first, server)
+            other = await _process(stack, server)
             before = await one.ask(Cart, "ada", "a"), await other.ask(Cart, "ada", "b")
             await first.aclose()
             return before, await other.ask(Cart, "ada", "c"), other.is_active(Cart, "ada")
@@ -90,7 +93,8 @@ def test_a_tell_that_cannot_travel_holds_up_no_other_message(world: World) -> No
     async def scenario(_: ActorSystem) -> Any:
         server = RedisModel()
         async with AsyncExitStack() as stack:
-            one, other = await _process(stack, server), await _process(stack, server)
+            one = await _process(stack, server)
+            other = await _process(stack, server)
             await one.ask(Cart, "ada", "a")
             unencodable: Any = print
             with pytest.raises(Unencodable):
@@ -142,7 +146,8 @@ def _shop(server: Any, **options: Any) -> tuple[ActorSystem, VirtualActorRegistr
 
 async def test_a_tell_that_has_returned_has_arrived_and_constructs_nothing(world: World) -> None:
     server = RedisModel()
-    (owner, _), (job, registry) = _shop(server), _shop(server)
+    owner, _ = _shop(server)
+    job, registry = _shop(server)
     async with owner:
         await owner.ask(ADA, "a")
         async with job:
@@ -157,7 +162,9 @@ async def test_a_tell_that_has_returned_has_arrived_and_constructs_nothing(world
 
 async def test_a_tell_raises_if_it_may_not_have_arrived(world: World) -> None:
     server = RedisModel()
-    (owner, _), (other, _) = _shop(away := Network(server)), _shop(server)
+    away = Network(server)
+    owner, _ = _shop(away)
+    other, _ = _shop(server)
     async with owner, other:
         await owner.ask(ADA, "a")
         outage = asyncio.ensure_future(away.cut(30))
@@ -173,9 +180,9 @@ async def test_the_first_tells_follow_the_rule_of_the_mailbox(world: World) -> N
     system, registry = _shop(RedisModel())
     async with system:
         mailbox = MemoryMailbox(1, overflow="reject")
-        tells = (registry.tell(Noted, "ada", each, mailbox=mailbox) for each in "ab")
+        tells = (registry.tell(Noted, "ada", text, mailbox=mailbox) for text in "ab")
         told = await asyncio.gather(*tells, return_exceptions=True)
-    assert {type(each) for each in told} == {type(None), MailboxFull}
+    assert {type(outcome) for outcome in told} == {type(None), MailboxFull}
 
 
 async def test_an_actor_whose_constructor_fails_is_not_kept_from_others(world: World) -> None:
@@ -192,7 +199,8 @@ async def test_an_actor_whose_constructor_fails_is_not_kept_from_others(world: W
 
 async def test_messages_during_a_shutdown_go_to_the_next_instance(world: World) -> None:
     server = RedisModel()
-    (old, _), (new, _) = _shop(server), _shop(server)
+    old, _ = _shop(server)
+    new, _ = _shop(server)
     async with old, new:
         await old.ask(ADA, "a")
         await old.tell(virtual(Noted, "bob"), "slow")  # for which "ada" does not wait
@@ -207,7 +215,8 @@ async def test_messages_during_a_shutdown_go_to_the_next_instance(world: World) 
 
 async def test_messages_in_the_mailbox_outlast_an_urgent_shutdown(world: World) -> None:
     server = RedisModel()
-    (old, _), (new, _) = _shop(server), _shop(server)
+    old, _ = _shop(server)
+    new, _ = _shop(server)
     async with old, new:
         await old.tell(ADA, "slow")
         await new.tell(ADA, "told", options=SendOptions(id="first"))
@@ -227,18 +236,23 @@ async def test_two_processes_that_end_together_make_a_dead_letter(world: World) 
         await shop.tell(virtual(Noted, name), name)
     await asyncio.sleep(0.1)
     await asyncio.gather(*(shop.shutdown("after_current") for shop in shops))
-    assert [[letter.message for letter in shop.dead_letters] for shop in shops] == [["a"], ["b"]]
+    assert [[dead_letter.message for dead_letter in shop.dead_letters] for shop in shops] == [
+        ["a"],
+        ["b"],
+    ]
 
 
 def test_no_message_is_lost_in_a_rolling_deployment(world: World) -> None:
     async def scenario(_: ActorSystem) -> None:
         delays = cycle([0.001, 0.03, 0.002, 0.01, 0.0, 0.05, 0.004])
         server = RedisModel(delay=lambda: next(delays))
-        web, old = _shop(server)[0], _shop(server)[0]
+        web = _shop(server)[0]
+        old = _shop(server)[0]
 
         async def customer(name: str) -> None:
             for number in range(12):
-                await (web.ask if number % 2 else web.tell)(virtual(Noted, name), f"{name}{number}")
+                send = web.ask if number % 2 else web.tell
+                await send(virtual(Noted, name), f"{name}{number}")
 
         async with web, old:
             await asyncio.gather(*(old.ask(virtual(Noted, name), "") for name in "xyz"))
@@ -249,7 +263,7 @@ def test_no_message_is_lost_in_a_rolling_deployment(world: World) -> None:
 
     world.run(scenario)
     for name in "xyz":
-        handled = [each for each in Noted.log if each.startswith(name)]
+        handled = [line for line in Noted.log if line.startswith(name)]
         assert handled == [f"{name}{number}" for number in range(12)]
 
 
@@ -268,11 +282,12 @@ class SlowNetwork(Network):
         return client
 
 
-# During `on_stopped`, and while the claim is given up.
+# During `on_stopped`, and while the claim is released.
 @pytest.mark.parametrize("after", [0.3, 0.9])
 async def test_no_message_overtakes_a_tell_during_a_stop(world: World, after: float) -> None:
     server = RedisModel()
-    (one, here), (two, _) = _shop(SlowNetwork(server)), _shop(server)
+    one, here = _shop(SlowNetwork(server))
+    two, _ = _shop(server)
     async with one, two:
         await one.ask(ADA, "0")
         stopping = asyncio.ensure_future(here.deactivate(Noted, "ada"))
@@ -286,7 +301,9 @@ async def test_no_message_overtakes_a_tell_during_a_stop(world: World, after: fl
 
 async def test_after_a_loss_of_data_it_is_claimed_again_or_stopped(world: World) -> None:
     server = RedisModel()
-    (one, here), (two, there) = _shop(away := Network(server)), _shop(server)
+    away = Network(server)
+    one, here = _shop(away)
+    two, there = _shop(server)
     async with one, two:
         await here.ask(Cart, "kept", "a")
         await one.ask(ADA, "a")
@@ -304,7 +321,8 @@ async def test_after_a_loss_of_data_it_is_claimed_again_or_stopped(world: World)
 
 async def test_one_instance_is_left_after_the_server_has_evicted_the_claims(world: World) -> None:
     server = RedisModel()
-    (one, here), (two, there) = _shop(server), _shop(server)
+    one, here = _shop(server)
+    two, there = _shop(server)
     async with one, two:
         await here.ask(Cart, "ada", "a")
         assert server.do(("DEL", "effactor:virtual:shop")) == 1
@@ -333,12 +351,11 @@ async def _until(condition: Callable[[], object]) -> None:
 async def test_after_a_failover_only_one_instance_is_left(
     start_redis: Callable[..., RedisServer],
 ) -> None:
-    old, new = start_redis("--repl-diskless-sync-delay", "0"), start_redis()
+    old = start_redis("--repl-diskless-sync-delay", "0")
+    new = start_redis()
     with closing(Proxy(old.port)) as first, closing(Proxy(old.port)) as second:
-        (one, here), (two, there) = (
-            _shop(first.url, session_timeout=60),
-            _shop(second.url, session_timeout=60),
-        )
+        one, here = _shop(first.url, session_timeout=60)
+        two, there = _shop(second.url, session_timeout=60)
         async with one, two:
             new.follow(old.port)
             new.promote()  # it has the processes, and misses the claim
@@ -376,23 +393,27 @@ async def test_the_version_of_a_persistent_actor_refuses_a_process_that_was_paus
 @pytest.mark.parametrize("survivor", ["shop", "web"])
 async def test_what_a_crashed_process_has_left_goes_by_itself(world: World, survivor: str) -> None:
     server = RedisModel()
-    (crashed, registry), broker = _shop(away := Network(server)), RedisBroker(server)
+    away = Network(server)
+    crashed, registry = _shop(away)
+    broker = RedisBroker(server)
     async with crashed, ActorSystem(survivor, broker=broker) as other:
         others = VirtualActorRegistry(other, RedisRegistryStore())
-        for each in (crashed, other) if survivor == "shop" else (crashed,):
-            await each.spawn(Listener)
+        await crashed.spawn(Listener)
+        if survivor == "shop":
+            await other.spawn(Listener)
         await registry.ask(Cart, "lost", "a")
         await others.ask(Cart, "kept", "a")
         keys = [f"effactor:{key}" for key in ("system:shop", "subscribers:news", "virtual:shop")]
         asked = ("SMEMBERS", keys[0]), ("SMEMBERS", keys[1]), ("HGETALL", keys[2])
         crashed_broker: Any = system_of(crashed).topics.broker
-        dead, living = crashed_broker.session.process.encode(), broker.session.process.encode()
-        assert all(dead in found for found in await broker.session.call(*asked))
+        dead = crashed_broker.session.process.encode()
+        living = broker.session.process.encode()
+        assert all(dead in names for names in await broker.session.call(*asked))
         outage = asyncio.ensure_future(away.cut(31))
         await asyncio.sleep(11)
-        assert [each.id for each in await others.known_ids()] == ["kept"]
+        assert [known.id for known in await others.known_ids()] == ["kept"]
         await asyncio.sleep(19)
-        left = [(dead in each, living in each) for each in await broker.session.call(*asked)]
+        left = [(dead in names, living in names) for names in await broker.session.call(*asked)]
         assert left == [(False, survivor == "shop")] * 3
         await outage
 

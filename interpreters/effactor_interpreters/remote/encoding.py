@@ -1,4 +1,4 @@
-"""Encode messages, replies and errors for other processes. Pickle is never used."""
+"""The wire format of requests, replies and errors between processes. Pickle is never used."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import builtins
 import traceback
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, TypeAlias, TypedDict, cast
 
 from effactor import errors
 from effactor._module_names import module_of
@@ -20,8 +20,79 @@ from effactor_interpreters.brokers.redis.client import decode, encode, pack, unp
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
-_DEEPEST: Final = 3
-"""Levels of errors within the arguments of errors that travel as errors. They may form a cycle."""
+RequestKind = Literal["ask", "tell", "tell_nowait", "lookup"]
+
+_MAX_DEPTH: Final = 3
+"""Levels to which errors in the arguments of errors are sent as errors. They may form a cycle."""
+
+_SENT_OPTIONS: Final = ("id", "correlation_id", "priority", "time_to_live")
+
+# Besides those that a message declares, only the classes of these modules are made again.
+_TRUSTED_MODULES: Final = {"builtins": builtins, "effactor": errors, errors.__name__: errors}
+
+
+class RequestHeader(NamedTuple):
+    """What is sent with a message. A lookup has only the first four attributes.
+
+    Attributes:
+        kind: What the sender wants.
+        system: The name of the actor's system.
+        path: The path of the actor in that system.
+        may_move: Whether the actor is virtual, so that the sender can look for it elsewhere.
+        type_name: The name of the message's type.
+        options: What `write_options` has returned.
+        seconds: How long the sender of an ask still waits; None for no limit.
+    """
+
+    kind: RequestKind
+    system: str
+    path: str
+    may_move: bool
+    type_name: str = ""
+    options: dict[str, Any] | None = None
+    seconds: float | None = None
+
+    def dumps(self) -> bytes:
+        """Encode it as JSON."""
+        fields: dict[str, object] = {"what": self.kind}
+        if self.kind != "lookup":
+            fields["type"] = self.type_name
+            fields["options"] = self.options
+        if self.seconds is not None:
+            fields["seconds"] = self.seconds
+        fields["system"] = self.system
+        fields["path"] = self.path
+        fields["may_move"] = self.may_move
+        return encode(fields)
+
+    @classmethod
+    def loads(cls, data: bytes) -> Self:
+        """Decode what `dumps` has returned."""
+        fields = decode(data)
+        return cls(
+            kind=fields["what"],
+            system=fields["system"],
+            path=fields["path"],
+            may_move=fields["may_move"],
+            type_name=fields.get("type", ""),
+            options=fields.get("options"),
+            seconds=fields.get("seconds"),
+        )
+
+
+class _DescribedError(TypedDict):
+    """The JSON of an exception."""
+
+    types: list[str]  # its class and the bases, the nearest first
+    args: list[_ErrorPart]
+    attributes: dict[str, _ErrorPart]
+    members: list[_DescribedError]  # of a group
+    text: str  # as `str` writes it
+    line: str  # the text with the name of the class
+
+
+# Another error; what `_write_part` returns; or None, which stands for the message itself.
+_ErrorPart: TypeAlias = _DescribedError | list[str] | None
 
 
 @cache
@@ -41,14 +112,16 @@ def reply_codec(kind: Any, others: Codec) -> Codec:
     return codec_of((declaration.reply, *declaration.failures), others)
 
 
-def write(value: Any, codec: Codec) -> Encoded:
+def write(value: object, codec: Codec) -> Encoded:
     """Encode a message or a reply.
 
     Raises:
         Unencodable: If it would not arrive as an equal one.
     """
     cls = class_of(value)
-    return (codec if codec.supports(cls) else codec_of((cls,), codec)).encode(value)
+    if not codec.supports(cls):
+        codec = codec_of((cls,), codec)
+    return codec.encode(value)
 
 
 def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
@@ -57,15 +130,18 @@ def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
     Raises:
         Unencodable: If the headers would not arrive as equal ones.
     """
-    options = envelope.options
-    names = "id", "correlation_id", "priority", "time_to_live"
-    chosen = {name: value for name in names if (value := getattr(options, name, None)) is not None}
-    if headers := envelope.headers_to_go():
-        chosen["headers"] = decode(write(headers, codec).data)
-    return chosen
+    options: dict[str, Any] = {}
+    for name in _SENT_OPTIONS:
+        value = getattr(envelope.options, name, None)
+        if value is not None:
+            options[name] = value
+    headers = envelope.headers_to_go()
+    if headers:
+        options["headers"] = decode(write(headers, codec).data)
+    return options
 
 
-def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
+def write_reply(message: object, reply: object, others: Codec) -> bytes:
     """Encode the reply to a message, or the value with which it fails.
 
     Raises:
@@ -74,17 +150,17 @@ def write_reply(message: Any, reply: Any, others: Codec) -> bytes:
     return pack(write(reply, reply_codec(class_of(message), others)))
 
 
-def read_reply(message: Any, packed: bytes, others: Codec) -> Any:
+def read_reply(message: object, packed: bytes, others: Codec) -> object:
     """Decode what `write_reply` has returned."""
     encoded = unpack(packed)
     try:
         return reply_codec(class_of(message), others).decode(encoded)
     except Undecodable as error:
         hint = "declare it in the message, as in Message[Reply], or in ActorSystem(codec=...)"
-        raise Undecodable(*encoded[:2], f"{error.reason}; {hint}") from None
+        raise Undecodable(encoded.type_name, encoded.data, f"{error.reason}; {hint}") from None
 
 
-def write_error(message: Any, error: BaseException, codec: Codec) -> bytes:
+def write_error(message: object, error: BaseException, codec: Codec) -> bytes:
     """Encode the error of a message: its types, its arguments and attributes, and its traceback."""
     text = _valid("".join(traceback.format_exception(error)))
     try:
@@ -93,7 +169,7 @@ def write_error(message: Any, error: BaseException, codec: Codec) -> bytes:
         return encode([_described(message, RuntimeError(error_text(error)), codec), text])
 
 
-def read_error(message: Any, data: bytes, where: str, codec: Codec) -> BaseException:
+def read_error(message: object, data: bytes, where: str, codec: Codec) -> BaseException:
     """Make an error again, with the remote traceback as a note.
 
     It is of its own class, or the nearest base class, that is one of Python's or effactor's own, or
@@ -107,69 +183,85 @@ def read_error(message: Any, data: bytes, where: str, codec: Codec) -> BaseExcep
     return error
 
 
-def _described(message: Any, error: BaseException, codec: Codec, depth: int = 0) -> dict[str, Any]:
-    def part(value: Any) -> Any:
-        if isinstance(value, BaseException) and depth < _DEEPEST:
+def _described(
+    message: object, error: BaseException, codec: Codec, depth: int = 0
+) -> _DescribedError:
+    def write_part(value: object) -> _ErrorPart:
+        if isinstance(value, BaseException) and depth < _MAX_DEPTH:
             return _described(message, value, codec, depth + 1)
-        # The sender has the message, and need not be able to decode it.
-        is_known = value is message and isinstance(error, AskFailed)
-        return None if is_known else _write_part(value, codec)
+        if value is message and isinstance(error, AskFailed):
+            return None  # the sender has the message, and need not be able to decode it
+        return _write_part(value, codec)
 
-    # With the names of the files, which an OSError leaves out of its arguments.
-    args = OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args
-    members: list[Any] = []
+    args = error.args
+    if isinstance(error, OSError):
+        # With the names of the files, which an OSError leaves out of its arguments.
+        args = tuple(OSError.__reduce__(error)[1])
+    members: list[_DescribedError] = []
     if issubclass(class_of(error), BaseExceptionGroup):
-        group: Any = error
-        args = error.args[:1]
-        members = [_described(message, each, codec, depth) for each in group.exceptions]
+        group = cast("BaseExceptionGroup[BaseException]", error)  # checked above
+        args = group.args[:1]
+        members = [_described(message, member, codec, depth) for member in group.exceptions]
+    attributes = {name: value for name, value in vars(error).items() if not name.startswith("__")}
     return {
         "types": [_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)],
-        "args": [part(each) for each in args],
-        "attributes": {name: part(each) for name, each in vars(error).items() if name[:2] != "__"},
+        "args": [write_part(argument) for argument in args],
+        "attributes": {name: write_part(value) for name, value in attributes.items()},
         "members": members,
         "text": _valid(text_of(error)),
         "line": error_text(error),
     }
 
 
-def _rebuilt(message: Any, described: dict[str, Any], codec: Codec) -> Exception:
-    def part(written: Any) -> Any:
-        if type(written) is list:
-            return _read_part(written, codec)  # pyright: ignore[reportUnknownArgumentType]
-        return message if written is None else _rebuilt(message, written, codec)
+def _rebuilt(message: object, described: _DescribedError, codec: Codec) -> Exception:
+    def read_part(part: _ErrorPart) -> object:
+        if part is None:
+            return message
+        if isinstance(part, list):
+            return _read_part(part, codec)
+        return _rebuilt(message, part, codec)
 
-    known = {_name(kind): kind for kind in declared(class_of(message)).failures}
-    args = [part(each) for each in described["args"]]
-    attributes = {name: part(each) for name, each in described["attributes"].items()}
+    args = [read_part(part) for part in described["args"]]
+    attributes = {name: read_part(part) for name, part in described["attributes"].items()}
     if described["members"]:
-        args.append([part(each) for each in described["members"]])
-    for name in described["types"][:-1]:  # `Exception` says less than the text
-        module, _, short = name.partition(":")
-        home: Any = {"builtins": builtins, "effactor": errors, errors.__name__: errors}.get(module)
-        kind: Any = known.get(name) or getattr(home, short, None)
-        if not isinstance(kind, type) or not issubclass(kind, Exception):
+        args.append([read_part(member) for member in described["members"]])
+    # The last type is `Exception`, which says less than the line with the name of the class.
+    for name in described["types"][:-1]:
+        kind = _trusted_class(name, message)
+        if kind is None:
             continue
-        for each in (args, [described["text"]]):
-            with suppress(TypeError, ValueError):  # some built-in errors check their arguments
-                return new_error(kind, each, attributes)
+        # Some built-in errors check their arguments. Then the text is the only argument.
+        for arguments in (args, [described["text"]]):
+            with suppress(TypeError, ValueError):
+                return new_error(kind, arguments, attributes)
     return RuntimeError(described["line"])
+
+
+def _trusted_class(name: str, message: object) -> type[Exception] | None:
+    """Find a class of errors that the message declares, or that is Python's or effactor's."""
+    failures = {_name(kind): kind for kind in declared(class_of(message)).failures}
+    module, _, qualname = name.partition(":")
+    kind: object = failures.get(name) or getattr(_TRUSTED_MODULES.get(module), qualname, None)
+    if isinstance(kind, type) and issubclass(kind, Exception):
+        return kind
+    return None
 
 
 def _name(kind: type[Any]) -> str:
     return f"{module_of(kind)}:{kind.__qualname__}"
 
 
-def _write_part(value: Any, codec: Codec) -> list[str]:
+def _write_part(value: object, codec: Codec) -> list[str]:
     """Return the type and the JSON of a value, if it can be encoded, and its text."""
     text = _valid(value) if isinstance(value, str) else quoted(value)
     try:
-        name, data, _ = codec.encode(value)
+        encoded = codec.encode(value)
     except Unencodable:
         return ["", "", text]
-    return [name, data.decode(), text]
+    return [encoded.type_name, encoded.data.decode(), text]
 
 
-def _read_part(part: list[str], codec: Codec) -> Any:
+def _read_part(part: list[str], codec: Codec) -> object:
     name, data, text = part
     try:
         return codec.decode(Encoded(name, data.encode()))

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Final, final
 
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.errors import ActorStopped, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.client import decode
-from effactor_interpreters.remote.encoding import codec_of, write_error, write_reply
+from effactor_interpreters.remote.encoding import RequestHeader, codec_of, write_error, write_reply
 from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
@@ -25,51 +25,53 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
 
 
-_DECLARE = "declare the class in a handler of the actor, or write ActorSystem(codec=Codec(...))"
+_HOW_TO_DECLARE = (
+    "declare the class in a handler of the actor, or write ActorSystem(codec=Codec(...))"
+)
 
 
 @final
 class RemoteReply:
     """The reply object for a request of another process."""
 
-    def __init__(self, session: Session, codec: Codec, number: str) -> None:
-        """Begin to wait; *number* names the request."""
-        self.number = number
-        self.message: Any = None
+    def __init__(self, session: Session, codec: Codec, request_id: str) -> None:
+        """Begin to wait."""
+        self.request_id = request_id
+        self.message: object = None
         self.cell: Cell | None = None  # which has the message
         self.token: Final = CancellationToken()
         self.may_move: bool = False  # whether the sender can find the actor in another process
         self._session = session
         self._codec = codec
-        self._is_over = False
-        self._undo: list[Callable[[Any], object]] = []
+        self._is_done = False
+        self._callbacks: list[Callable[[RemoteReply], object]] = []
 
-    def answers(self, message: Any, system: System) -> None:
+    def set_message(self, message: object, system: System) -> None:
         """Learn the message, and the system whose registered types the reply may have."""
         self.message = message
         self._codec = self._codec.including(system.codec)
 
     def done(self) -> bool:
         """Tell whether it is settled, or the sender has stopped waiting."""
-        return self._is_over
+        return self._is_done
 
-    def add_done_callback(self, function: Callable[[Any], object]) -> None:
+    def add_done_callback(self, function: Callable[[RemoteReply], object]) -> None:
         """Call *function* when it is settled."""
-        self._undo.append(function)
+        self._callbacks.append(function)
 
     def finish(self, kind: str, data: bytes = b"") -> None:
         """Send the last reply, unless the sender has stopped waiting."""
-        if not self._is_over:
-            self._over()
-            to = self.number.partition("/")[0]
-            self._session.send(("send", to, "reply", self.number, kind, data), once=True)
+        if not self._is_done:
+            self._mark_done()
+            sender = self.request_id.partition("/")[0]
+            self._session.send(("send", sender, "reply", self.request_id, kind, data), once=True)
 
-    def _over(self) -> None:
-        self._is_over = True
-        for function in self._undo:
+    def _mark_done(self) -> None:
+        self._is_done = True
+        for function in self._callbacks:
             function(self)
 
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Send a reply."""
         try:
             data = write_reply(self.message, value, self._codec)
@@ -100,7 +102,7 @@ class RemoteReply:
 
     def leave(self, *, cancels: bool) -> None:
         """Note that the sender has stopped waiting. Only if it *cancels* does a handler end."""
-        self._over()
+        self._mark_done()
         if self.cell is not None:
             self.cell.system.world.asker_left(self.cell)
         if cancels:
@@ -116,10 +118,10 @@ class HostedActors:
         self._session = session
         self._codec = codec
         self._systems: dict[str, System] = {}
-        self.open: Final[dict[str, RemoteReply]] = {}  # requests without a reply yet, by number
-        session.inbox.receivers["message"] = self._received
-        session.inbox.receivers["leave"] = self._left
-        session.inbox.receivers["pending"] = self._reminded
+        self.open: Final[dict[str, RemoteReply]] = {}  # requests without a reply yet, by id
+        session.inbox.receivers["message"] = self._on_message
+        session.inbox.receivers["leave"] = self._on_sender_left
+        session.inbox.receivers["pending"] = self._on_reminder
 
     def add(self, system: System) -> Callable[[], None]:
         """Let others reach the actors of a system, until the result is called."""
@@ -133,64 +135,87 @@ class HostedActors:
 
         return remove
 
-    def reply_to(self, number: str) -> RemoteReply:
+    def reply_to(self, request_id: str) -> RemoteReply:
         """Return the reply object for a request of another process."""
-        return RemoteReply(self._session, self._codec, number)
+        return RemoteReply(self._session, self._codec, request_id)
 
-    def _received(self, number: bytes, header: bytes, data: bytes) -> None:
+    def _on_message(self, request_id: bytes, header: bytes, data: bytes) -> None:
         """Give a message to its actor."""
-        reply = self.open[number.decode()] = self.reply_to(number.decode())
-        reply.add_done_callback(lambda _: self.open.pop(reply.number, None))
+        reply = self.reply_to(request_id.decode())
+        self.open[reply.request_id] = reply
+        reply.add_done_callback(lambda _: self.open.pop(reply.request_id, None))
         try:
-            self._serve(decode(header), data, reply)
+            self._serve(RequestHeader.loads(header), data, reply)
         except Exception as error:  # such as that of a virtual actor's constructor
             reply.handler_failed(error)
 
-    def _serve(self, about: dict[str, Any], data: bytes, reply: RemoteReply) -> None:
-        system, path = self._systems.get(about["system"]), about["path"]
-        cell, reply.may_move = system and system.cells.get(path), about["may_move"]
-        host = cell and reply.may_move and host_of(cell)
-        if cell and host and (cell.system.closing or not host.is_owner()):
-            # At a shutdown it stops now, and not in its turn: a handler may wait for the sender.
-            call_when_stopped(cell, lambda _: reply.finish("moved"))
-            cell.system.stop_cell(cell, "graceful")
-        elif reply.may_move and (system is None or system.closing):
-            reply.finish("moved")
-        elif system is None:
+    def _serve(self, header: RequestHeader, data: bytes, reply: RemoteReply) -> None:
+        reply.may_move = header.may_move
+        system = self._systems.get(header.system)
+        if header.may_move and _hand_back(system, header.path, reply):
+            return
+        if system is None:
             reason = "belongs to a system that was shut down"
-            reply.set_exception(ActorStopped(f"/{about['system']}{path}", None, reason))
-        elif about["what"] == "lookup":
-            reply.set_result((cell or system.activations.at(path)) is not None)
-        elif (cell := cell or system.activations.at(path)) is None:
-            reply.set_exception(system.missing(path, None, suggests=False))
+            reply.set_exception(ActorStopped(f"/{header.system}{header.path}", None, reason))
+            return
+        cell = system.cells.get(header.path) or system.activations.at(header.path)
+        if header.kind == "lookup":
+            reply.set_result(cell is not None)
+            return
+        if cell is None:
+            reply.set_exception(system.missing(header.path, None, suggests=False))
+            return
+        message = self._decode(cell, Encoded(header.type_name, data))
+        reply.set_message(message, system)
+        reply.cell = cell
+        if header.kind == "ask":
+            _ask(cell, header, reply)
         else:
-            reply.answers(self._decode(cell, Encoded(about["type"], data)), system)
-            reply.cell = cell
-            deliver = _tell if about["what"].startswith("tell") else _ask
-            deliver(cell, about, reply)
+            _tell(cell, header, reply)
 
-    def _decode(self, cell: Cell, encoded: Encoded) -> Any:
+    def _decode(self, cell: Cell, encoded: Encoded) -> object:
         try:
             codec = codec_of(cell.behavior.message_types, self._codec)
             return cell.system.topics.decode(codec, encoded)
         except Undecodable as error:
-            raise Undecodable(*encoded[:2], f"{error.reason}; {_DECLARE}") from None
+            reason = f"{error.reason}; {_HOW_TO_DECLARE}"
+            raise Undecodable(encoded.type_name, encoded.data, reason) from None
 
-    def _left(self, number: bytes, _field: bytes, cancels: bytes) -> None:
-        if (reply := self.open.get(number.decode())) is not None:
+    def _on_sender_left(self, request_id: bytes, _field: bytes, cancels: bytes) -> None:
+        reply = self.open.get(request_id.decode())
+        if reply is not None:
             reply.leave(cancels=cancels == b"1")
 
-    def _reminded(self, pending: bytes) -> None:
-        """Learn for which requests a sender waits."""
-        for number in decode(pending):
-            if number not in self.open:
-                self.reply_to(number).finish("lost")
+    def _on_reminder(self, request_ids: bytes) -> None:
+        """Learn for which requests a sender waits, and reply "lost" to the unknown ones."""
+        for request_id in decode(request_ids):
+            if request_id not in self.open:
+                self.reply_to(request_id).finish("lost")
 
 
-def _tell(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
+def _hand_back(system: System | None, path: str, reply: RemoteReply) -> bool:
+    """Reply "moved" if a virtual actor cannot stay in this process; return whether it cannot."""
+    if system is None:
+        reply.finish("moved")
+        return True
+    cell = system.cells.get(path)
+    host = None if cell is None else host_of(cell)
+    if cell is not None and host is not None and (system.closing or not host.is_owner()):
+        # Stop it now, and not when the shutdown reaches it: a handler may wait for the sender.
+        call_when_stopped(cell, lambda _: reply.finish("moved"))
+        system.stop_cell(cell, "graceful")
+        return True
+    if system.closing:
+        reply.finish("moved")
+        return True
+    return False
+
+
+def _tell(cell: Cell, header: RequestHeader, reply: RemoteReply) -> None:
     """Put a message into the mailbox, and confirm it when it is there."""
-    options, room = SendOptions(**about["options"]), None
-    if about["what"] == "tell":
+    options = SendOptions(**(header.options or {}))
+    room: Future[None] | None = None  # only if the message has to wait for room
+    if header.kind == "tell":
         room = cell.send(reply.message, options, None)
     else:
         cell.tell_nowait(reply.message, options)
@@ -202,15 +227,18 @@ def _tell(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
 
 
 def _confirm(reply: RemoteReply, room: Future[None]) -> None:
-    if room.cancelled() or (error := room.exception()) is None:
+    error = None if room.cancelled() else room.exception()
+    if error is None:
         reply.finish("end")
     else:
         reply.set_exception(error)
 
 
-def _ask(cell: Cell, about: dict[str, Any], reply: RemoteReply) -> None:
-    options = SendOptions(**about["options"], cancellation=reply.token)
-    limit = cell.system.time() + about["seconds"] if "seconds" in about else None
+def _ask(cell: Cell, header: RequestHeader, reply: RemoteReply) -> None:
+    options = SendOptions(**(header.options or {}), cancellation=reply.token)
+    limit = None
+    if header.seconds is not None:
+        limit = cell.system.time() + header.seconds
     envelope = MessageEnvelope(cell, reply.message, "ask", None, options, limit)
     cell.system.world.deliver(cell, item_of(envelope, reply))
     limit_wait(envelope, reply)

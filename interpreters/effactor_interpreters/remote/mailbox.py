@@ -17,7 +17,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
-from effactor.actors._envelope import SendOptions
+from effactor.actors._envelope import MessageKind, SendOptions
 from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow, Queued
 from effactor.errors import (
     AskCancelled,
@@ -34,8 +34,9 @@ from effactor.topics._codecs import Codec
 from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Subscription, Topic, check_attempts, topic
 from effactor_interpreters.brokers.redis.broker import FULL_PAUSE, RedisBroker
 from effactor_interpreters.brokers.redis.client import decode, encode
-from effactor_interpreters.remote.actors import MOST_UNSENT, NO_STREAM, RemoteActors, Request
+from effactor_interpreters.remote.actors import MAX_UNSENT, NO_STREAM, RemoteActors
 from effactor_interpreters.remote.encoding import codec_of, write_options
+from effactor_interpreters.remote.pending_requests import RemoteRequest
 from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
@@ -47,20 +48,22 @@ from effactor_interpreters.runtime.scheduling.states import stopped_error
 from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
 
 if TYPE_CHECKING:
+    from effactor_interpreters.remote.hosted import RemoteReply
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
-_AT_ONCE: Final = 100
+_BATCH_SIZE: Final = 100
+"""How many messages are stored in one call."""
 
-_SURE: Final = 10
+_REFUSALS_WHEN_FULL: Final = 10
 """After so many refusals in a row, the mailbox is full, and not only behind with its
 acknowledgements."""
 
 
-class _Unsent(NamedTuple):
+class _UnsentMessage(NamedTuple):
     """A message, the command that stores it, and the future of the outcome."""
 
     envelope: MessageEnvelope
-    command: tuple[Any, ...]
+    command: tuple[object, ...]
     stored: asyncio.Future[None]
 
 
@@ -73,14 +76,14 @@ class Outbox:
     """
 
     def __init__(self, mailbox: RedisMailbox, broker: RedisBroker, topic: Topic[Any]) -> None:
-        self.unsent: Final[deque[_Unsent]] = deque()
+        self.unsent: Final[deque[_UnsentMessage]] = deque()
         self._mailbox = mailbox
         self._broker = broker
         self._topic = topic
         self._capacity = mailbox.capacity or maxsize
         self._refusals = 0  # calls in a row that have stored nothing
-        self._under_way = 0  # how many of the messages the session has
-        self._pause: asyncio.Handle | None = None
+        self._in_flight = 0  # how many of the messages the session has
+        self._next_send: asyncio.Handle | None = None
         self.is_closed: bool = False
 
     def put(self, envelope: MessageEnvelope, key: str) -> asyncio.Future[None]:
@@ -94,48 +97,55 @@ class Outbox:
             self._topic, envelope.message, key, None, self._capacity, rule
         )
         stored: asyncio.Future[None] = envelope.cell.system.loop.create_future()
-        self.unsent.append(_Unsent(envelope, command, stored))
+        self.unsent.append(_UnsentMessage(envelope, command, stored))
         if len(self.unsent) == 1:
-            self._pause = stored.get_loop().call_soon(self._send)  # with those of this turn
+            self._next_send = stored.get_loop().call_soon(
+                self._send
+            )  # to batch this turn's messages
         return stored
 
     def close(self) -> None:
         """Try all messages once more: the actor has stopped, and the connection may end soon."""
         self.is_closed = True
-        if self._pause is not None:
-            self._pause.cancel()
-        if len(self.unsent) > self._under_way:
+        if self._next_send is not None:
+            self._next_send.cancel()
+        if len(self.unsent) > self._in_flight:
             self._send(len(self.unsent))
 
-    def _send(self, most: int = _AT_ONCE) -> None:
-        commands = [each.command for each in islice(self.unsent, self._under_way, most)]
-        self._under_way += len(commands)
+    def _send(self, limit: int = _BATCH_SIZE) -> None:
+        commands = [unsent.command for unsent in islice(self.unsent, self._in_flight, limit)]
+        self._in_flight += len(commands)
         call = self._broker.session.call(*commands, adds=True)
-        call.add_done_callback(partial(self._sent, len(commands)))
+        call.add_done_callback(partial(self._on_sent, len(commands)))
 
-    def _sent(self, count: int, call: asyncio.Future[Any]) -> None:
+    def _on_sent(self, count: int, call: asyncio.Future[list[list[bytes]]]) -> None:
         error = call.exception()
-        self._under_way -= count
-        # A call ends at the first message that is refused, and so are all after it.
-        results: list[Any] = [] if error else call.result() + call.result()[-1:] * count
-        blocked: list[_Unsent] = []
-        for number in range(count):
-            each = self.unsent.popleft()
+        self._in_flight -= count
+        blocked: list[_UnsentMessage] = []
+        for index in range(count):
+            unsent = self.unsent.popleft()
             if error is not None:
-                each.stored.set_exception(error)
-            elif not self._settle(each, results[number], is_first=not number):
-                blocked.append(each)
+                unsent.stored.set_exception(error)
+                continue
+            # A call ends at the first message that is refused. Its result counts for the rest.
+            results = call.result()
+            result = results[min(index, len(results) - 1)]
+            if not self._settle(unsent, result, is_first=index == 0):
+                blocked.append(unsent)
         self.unsent.extendleft(reversed(blocked))
-        self._refusals = self._refusals + 1 if len(blocked) == count else 0
+        if len(blocked) == count:
+            self._refusals += 1
+        else:
+            self._refusals = 0
         if blocked:
-            self._pause = asyncio.get_running_loop().call_later(FULL_PAUSE, self._send)
-        elif self.unsent and not self._under_way:
+            self._next_send = asyncio.get_running_loop().call_later(FULL_PAUSE, self._send)
+        elif self.unsent and not self._in_flight:
             self._send()
 
-    def _settle(self, unsent: _Unsent, result: list[bytes], *, is_first: bool) -> bool:
+    def _settle(self, unsent: _UnsentMessage, result: list[bytes], *, is_first: bool) -> bool:
         """Tell the sender the outcome; return False if the message waits for room."""
         try:
-            attempts = self._refusals * is_first
+            attempts = self._refusals if is_first else 0
             entry = self._broker.outcome(self._topic, self._capacity, [result], attempts)
             if entry == b"full" and self._waits(unsent.envelope):
                 return False
@@ -147,7 +157,9 @@ class Outbox:
 
     def _waits(self, envelope: MessageEnvelope) -> bool:
         """Follow the rule of a full mailbox; return whether the message waits for room."""
-        cell, message, mailbox = envelope.cell, envelope.message, self._mailbox
+        cell = envelope.cell
+        message = envelope.message
+        mailbox = self._mailbox
         if mailbox.overflow == "reject":
             raise MailboxFull(cell.full_path, message, self._capacity)
         if mailbox.overflow == "drop_newest":
@@ -158,15 +170,44 @@ class Outbox:
             return False
         if self.is_closed:
             raise stopped_error(cell, message)
-        sender = envelope.room if envelope.reply is None else envelope.reply
-        if sender is not None and sender.done():
+        waiter = envelope.room if envelope.reply is None else envelope.reply
+        if waiter is None:  # nobody waits, as after `tell_nowait`
+            return True
+        if waiter.done():  # the sender has stopped waiting, which cancels the message
             return False
-        asker = envelope.sender_cell
-        if self._refusals > _SURE and isinstance(asker, Cell) and sender and asker.link() is sender:
-            deadlock = find_cycle(asker, cell, ROOM_OF)
+        sender = envelope.sender_cell
+        is_full = self._refusals > _REFUSALS_WHEN_FULL
+        if is_full and isinstance(sender, Cell) and sender.link() is waiter:
+            deadlock = find_cycle(sender, cell, ROOM_OF)
             if deadlock is not None:
                 raise deadlock
         return True
+
+
+class _EntryKey(NamedTuple):
+    """What the key of a stored message says. `RedisInbox.put` writes it.
+
+    Attributes:
+        options: Those of its sender.
+        request_id: Of an ask; "" for a tell.
+        sent_at: In seconds since 1970; only if the message has a time to live.
+    """
+
+    options: SendOptions | None
+    request_id: str
+    sent_at: float | None
+
+    @classmethod
+    def loads(cls, text: str) -> _EntryKey:
+        """Decode the JSON, or raise `Undecodable`."""
+        try:
+            fields = decode(text, type=dict[str, Any])
+            request_id = str(fields.pop("ask", ""))
+            sent_at = fields.pop("sent", None)
+            options = SendOptions(**fields) if fields else None
+        except (TypeError, ValueError) as error:
+            raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
+        return cls(options, request_id, sent_at)
 
 
 @final
@@ -181,47 +222,54 @@ class MailboxConsumer(GroupConsumer):
 
     @override
     async def _deliver(self, message: Any, batch: Batch, number: int) -> None:
-        cell, system = self._cell, self._cell.system
-        try:
-            about = decode(str(batch.messages[number][1]), type=dict[str, Any])
-            ask, sent = str(about.pop("ask", "")), about.pop("sent", None)
-            options = SendOptions(**about) if about else None
-        except (TypeError, ValueError) as error:
-            raise Undecodable("", b"", f"its entry at the server is malformed: {error}") from None
-        request = self._inbox.take_ask(ask)
+        cell = self._cell
+        key = _EntryKey.loads(str(batch.messages[number][1]))
+        request = self._inbox.take_ask(key.request_id)
         if request is not None and request.envelope is not None:
-            envelope, reply = request.envelope, request.reply
+            envelope = request.envelope
+            reply = request.reply
         else:
-            reply = None
-            if ask:
-                reply = RemoteActors.of(self._inbox.broker).hosted.reply_to(ask)
-                reply.answers(message, system)
-            kind: Any = "ask" if ask else "tell"
-            envelope = MessageEnvelope(cell, message, kind, None, options, None)
-            if sent is not None:
-                envelope.sent -= system.world.now().timestamp() - sent
+            reply = self._remote_reply(message, key)
+            envelope = self._new_envelope(message, key)
         envelope.come_as(batch.id_of(number), batch.lease)
-        outcome = _Outcome(envelope, reply, is_local=request is not None)
-        system.world.deliver(cell, item_of(envelope, outcome))
+        outcome = _MailboxReply(envelope, reply, is_local=request is not None)
+        cell.system.world.deliver(cell, item_of(envelope, outcome))
         run_inline(cell)
         if not outcome.done():
             await self._keep_lease(outcome.ended, batch, number)
-        if envelope.reply is not None and not (outcome.done() or envelope.is_handled):
-            # The actor is still starting, say, and another one may have the message by now.
+        if envelope.reply is not None and not outcome.done() and not envelope.is_handled:
+            # The lease has ended before the handler began, for example because the actor is still
+            # starting. Another actor may have the message by now.
             outcome.give_back(MessageDropped(cell.full_path, message, "its lease has ended"))
         await outcome.ended
+
+    def _remote_reply(self, message: object, key: _EntryKey) -> RemoteReply | None:
+        """Return the reply object of an ask that was sent to another actor of this mailbox."""
+        if not key.request_id:
+            return None
+        reply = RemoteActors.of(self._inbox.broker).hosted.reply_to(key.request_id)
+        reply.set_message(message, self._cell.system)
+        return reply
+
+    def _new_envelope(self, message: object, key: _EntryKey) -> MessageEnvelope:
+        kind: MessageKind = "ask" if key.request_id else "tell"
+        envelope = MessageEnvelope(self._cell, message, kind, None, key.options, None)
+        if key.sent_at is not None:  # the time at the server counts against the time to live
+            age = self._cell.system.world.now().timestamp() - key.sent_at
+            envelope.sent -= age
+        return envelope
 
     async def _keep_lease(self, ended: Future[None], batch: Batch, number: int) -> None:
         """Renew the lease until the message has ended, or the lease is lost."""
         pause = self._subscription.lease / 4
-        # Soon if messages before this one are not acknowledged yet: they take up room.
+        # Earlier messages of the batch take up room until they are acknowledged, so that is soon.
         await asyncio.wait([ended], timeout=QUICK if number else pause)
         while not ended.done() and self._member.acknowledge(batch, number):
             await asyncio.wait([ended], timeout=pause)
 
 
 @final
-class _Outcome:
+class _MailboxReply:
     """The reply object of a message from the server. It tells both the sender and the consumer.
 
     Attributes:
@@ -232,7 +280,9 @@ class _Outcome:
         """Begin; *reply* is None for a tell, and *is_local* whether this actor was asked."""
         self._is_local = is_local
         self.ended: Future[None] = envelope.cell.system.loop.create_future()
-        self._cell, self._message, self._reply = envelope.cell, envelope.message, reply
+        self._cell = envelope.cell
+        self._message = envelope.message
+        self._reply = reply
 
     def done(self) -> bool:
         """Tell whether it is settled. A sender that stops waiting does not settle it."""
@@ -246,7 +296,7 @@ class _Outcome:
     def _is_awaited(self) -> bool:
         return self._reply is not None and not self._reply.done()
 
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Settle with the reply of the handler."""
         settle(self._reply, value)
         self.ended.set_result(None)
@@ -256,8 +306,8 @@ class _Outcome:
         if self._reply is None:
             self.ended.set_exception(HandlerFailed(self._cell.full_path, self._message, error))
             return
-        is_heard = self._is_local and self._is_awaited
-        if not is_heard and not is_declared(self._message, error):
+        has_local_asker = self._is_local and self._is_awaited
+        if not has_local_asker and not is_declared(self._message, error):
             text = "%s: handling the ask %s failed: %s"
             cell = self._cell
             cell.system.log.warning(text, cell.full_path, quoted(self._message), quoted(error))
@@ -288,7 +338,7 @@ class _Outcome:
 class RedisInbox(Inbox):
     """The inbox of one actor with a `RedisMailbox`.
 
-    The key of a stored message is the JSON of its options, and of the number of its ask. An ask
+    The key of a stored message is the JSON of its options, and of the id of its ask. An ask
     that another actor takes gets its reply like an ask to another process.
     """
 
@@ -296,26 +346,23 @@ class RedisInbox(Inbox):
 
     def __init__(self, mailbox: RedisMailbox) -> None:
         self._mailbox = mailbox
-        self._items: deque[Any] = deque()
-        self._asks: dict[str, Request] = {}  # that this actor has not taken, by number
-        # For each stored ask, an upper bound of its position in the stream at the server.
-        self._places: dict[str, float] = {}
+        self._items: deque[Queued] = deque()
+        self._asks: dict[str, RemoteRequest] = {}  # that this actor has not taken, by id
+        # For each stored ask, an upper bound of its offset in the stream at the server.
+        self._max_offsets: dict[str, float] = {}
 
     @override
     def serve(self, actor: Cell) -> None:
-        mailbox, topics = self._mailbox, actor.system.topics
-        namespace = mailbox.broker.session.namespace
-        broker: Any = topics.broker
-        if not isinstance(broker, RedisBroker) or broker.session.namespace != namespace:
-            broker = topics.others.setdefault(namespace, mailbox.broker)
-        self.broker: RedisBroker = broker
+        mailbox = self._mailbox
+        topics = actor.system.topics
+        self.broker: RedisBroker = _shared_broker(mailbox.broker, topics)
         self._pending = RemoteActors.of(self.broker).pending
-        rules: Any = mailbox.subscription
         codec = codec_of(actor.behavior.message_types, mailbox.codec).including(actor.system.codec)
-        self._topic = topic(rules.topics.name, object, codec=codec)
-        self._outbox = Outbox(mailbox, broker, self._topic)
+        self._topic = topic(mailbox.name, object, codec=codec)
+        self._outbox = Outbox(mailbox, self.broker, self._topic)
         self.broker.session.beats.append(self._check)
-        topics.subscribe(replace(rules, topics=self._topic), actor, partial(MailboxConsumer, self))
+        subscription = replace(mailbox.subscription, topics=self._topic)
+        topics.subscribe(subscription, actor, partial(MailboxConsumer, self))
 
     @override
     async def connect(self) -> None:
@@ -329,54 +376,68 @@ class RedisInbox(Inbox):
             return None
         if envelope.stream is not None:
             raise RuntimeError(NO_STREAM)
-        if len(self._outbox.unsent) >= MOST_UNSENT:
+        if len(self._outbox.unsent) >= MAX_UNSENT:
             return Full.REJECT
-        about = write_options(envelope, self._topic.codec)
-        if "time_to_live" in about:
-            about["sent"] = envelope.sent_at.timestamp()
+        key_fields = write_options(envelope, self._topic.codec)
+        if "time_to_live" in key_fields:
+            key_fields["sent"] = envelope.sent_at.timestamp()
         if envelope.reply is None:
-            return self._outbox.put(envelope, encode(about).decode())
-        request = Request(self._pending.number(), envelope.cell.full_path, envelope, envelope.reply)
-        about["ask"] = request.number
-        stored = self._outbox.put(envelope, encode(about).decode())
-        self._asks[request.number] = self._pending.requests[request.number] = request
-        stored.add_done_callback(partial(self._stored, request))
+            return self._outbox.put(envelope, encode(key_fields).decode())
+        path = envelope.cell.full_path
+        request = RemoteRequest(self._pending.new_id(), path, envelope, envelope.reply)
+        key_fields["ask"] = request.id
+        stored = self._outbox.put(envelope, encode(key_fields).decode())
+        self._asks[request.id] = request
+        self._pending.requests[request.id] = request
+        stored.add_done_callback(partial(self._on_stored, request))
         return stored
 
-    def _stored(self, request: Request, stored: Future[None]) -> None:
-        if stored.exception() is not None or request.number not in self._asks:
+    def _on_stored(self, request: RemoteRequest, stored: Future[None]) -> None:
+        if stored.exception() is not None or request.id not in self._asks:
             return
         if self._outbox.is_closed:
             self._pending.lose(request)
         else:
-            self._places[request.number] = inf
+            self._max_offsets[request.id] = inf
 
-    def take_ask(self, number: str) -> Request | None:
+    def take_ask(self, request_id: str) -> RemoteRequest | None:
         """Return an ask to this actor whose sender still waits; None if there is none."""
-        self._places.pop(number, None)
-        request = self._asks.pop(number, None)
+        self._max_offsets.pop(request_id, None)
+        request = self._asks.pop(request_id, None)
         if request is None:
             return None
-        self._pending.requests.pop(number, None)
+        self._pending.requests.pop(request_id, None)
         return None if request.reply.done() else request
 
     def _check(self) -> None:
         """End the asks that are no longer at the server, and have got no reply."""
-        for number, request in list(self._asks.items()):
+        for request_id, request in list(self._asks.items()):
             if request.reply.done():
-                self.take_ask(number)
-        if self._places:
+                self.take_ask(request_id)
+        if self._max_offsets:
             session = self.broker.session
-            log = f"{session.prefix}topic:{self._topic.name}"
-            oldest = "XRANGE", f"{log}:0", "-", "+", "COUNT", 1
-            session.send(("HGET", log, 0), oldest, read=partial(self._checked, list(self._places)))
+            topic_key = f"{session.prefix}topic:{self._topic.name}"
+            get_last_offset = ("HGET", topic_key, 0)
+            get_oldest_entry = ("XRANGE", f"{topic_key}:0", "-", "+", "COUNT", 1)
+            read = partial(self._lose_removed_asks, list(self._max_offsets))
+            session.send(get_last_offset, get_oldest_entry, read=read)
 
-    def _checked(self, numbers: list[str], results: list[Any]) -> None:
-        count, oldest = results
-        first = int(oldest[0][0].partition(b"-")[0]) if oldest else inf
-        places = {n: min(self._places[n], int(count or 0)) for n in numbers if n in self._places}
-        self._places |= places
-        self._pending.lose_soon(self._asks[n] for n, place in places.items() if place < first)
+    def _lose_removed_asks(self, request_ids: list[str], results: list[Any]) -> None:
+        """End those of these asks that were stored before the oldest entry of the stream."""
+        last_offset, entries = results
+        oldest_offset = inf
+        if entries:
+            entry_id = entries[0][0]  # the offset, a dash, and a number
+            oldest_offset = int(entry_id.partition(b"-")[0])
+        removed: list[RemoteRequest] = []
+        for request_id in request_ids:
+            if request_id not in self._max_offsets:  # the actor has taken it meanwhile
+                continue
+            max_offset = min(self._max_offsets[request_id], int(last_offset or 0))
+            self._max_offsets[request_id] = max_offset
+            if max_offset < oldest_offset:
+                removed.append(self._asks[request_id])
+        self._pending.lose_soon(removed)
 
     @override
     def take(self) -> Queued | None:
@@ -387,13 +448,23 @@ class RedisInbox(Inbox):
         """Return the message that the actor has not begun. Messages at the server stay there."""
         self.broker.session.beats.remove(self._check)
         self._outbox.close()
-        for number in self._places:  # the next actor handles them
-            self._pending.lose(self._asks[number])
+        for request_id in self._max_offsets:  # the next actor handles them
+            self._pending.lose(self._asks[request_id])
         return super().close()
 
     @override
     def __len__(self) -> int:
         return len(self._items)
+
+
+def _shared_broker(broker: RedisBroker, topics: Subscriptions) -> RedisBroker:
+    """Return the system's broker for the same server and prefix; *broker* if it has none yet."""
+    namespace = broker.session.namespace
+    if isinstance(topics.broker, RedisBroker) and topics.broker.session.namespace == namespace:
+        return topics.broker
+    shared = topics.others.setdefault(namespace, broker)
+    assert isinstance(shared, RedisBroker)
+    return shared
 
 
 @final
@@ -446,13 +517,14 @@ class RedisMailbox(Mailbox):
             count("RedisMailbox", "maxlen", maxlen, hint="; None for no bound")
         check_choice("RedisMailbox", "overflow", overflow, get_args(Overflow))
         check_attempts("RedisMailbox", max_attempts, pause)
+        self.name: Final = name
         self.capacity = maxlen
         self.overflow: Final = overflow
         self.broker: Final = pool if isinstance(pool, RedisBroker) else RedisBroker(pool)
         self.codec: Final = codec or Codec()
-        plain = topic(name, object, codec=self.codec)
+        untyped_topic = topic(name, object, codec=self.codec)
         self.subscription: Final = Subscription(
-            plain, "mailbox", max_attempts=max_attempts, lease=lease, pause=pause
+            untyped_topic, "mailbox", max_attempts=max_attempts, lease=lease, pause=pause
         )
 
     @override
@@ -462,5 +534,5 @@ class RedisMailbox(Mailbox):
 
     @override
     def __repr__(self) -> str:
-        name = self.subscription.describe().partition(" ")[0]
-        return f"RedisMailbox({self.broker.session.address!r}, {name!r}, maxlen={self.capacity})"
+        address = self.broker.session.address
+        return f"RedisMailbox({address!r}, {self.name!r}, maxlen={self.capacity})"

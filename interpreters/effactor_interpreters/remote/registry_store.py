@@ -37,10 +37,10 @@ from effactor_interpreters.runtime.virtual.activation import Activation, forward
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
 
-_AT_ONCE: Final = 1000
+_CLAIMS_PER_CALL: Final = 1000
 """How many claims are made again in one call, during which the server does nothing else."""
 
-_LATE: Final = "cannot start, because the system is shutting down"
+_SHUTTING_DOWN: Final = "cannot start, because the system is shutting down"
 
 
 @final
@@ -68,41 +68,46 @@ class RedisRegistryStore(RegistryStore):
                 f"RedisRegistryStore: the broker of {quoted(system)} does not connect other "
                 "processes; write ActorSystem(..., broker=RedisBroker(...))"
             )
-        self._system, self._remote = system_of(system), RemoteActors.of(broker)
-        self._session = session = broker.session
-        self._name = f"{session.prefix}virtual:{system.name}"
-        self._root = f"redis://{session.address.partition('/')[0] or 'localhost'}/{system.name}"
-        # Here and not in `__init__`: the child of a fork has nothing of its parent.
-        self._held: dict[str, None] = {}  # the keys of the actors that are active here
+        session = broker.session
+        self._system = system_of(system)
+        self._remote = RemoteActors.of(broker)
+        self._session = session
+        self._claims_key = f"{session.prefix}virtual:{system.name}"
+        server = session.address.partition("/")[0] or "localhost"
+        self._root = f"redis://{server}/{system.name}"
+        # Not in `__init__`: a forked child that uses this store must not get its parent's state.
+        self._held_keys: dict[str, None] = {}  # the keys of the actors that are active here
         self._waiting: dict[VirtualId, list[MessageEnvelope]] = {}  # for the result of a claim
-        self._cursor = b"0"  # where the search for claims of dead processes goes on
-        self._system.activations.stand_in = self._stand_in
-        session.presence.expirations.append(lambda: self._lose(list(self._held)))
+        self._cursor = b"0"  # where the search for claims of dead processes continues
+        self._system.activations.stand_in = self._new_proxy
+        session.presence.expirations.append(lambda: self._lose(list(self._held_keys)))
         session.renewals.append(self._claim_again)
         session.reconnections.append(self._claim_again)
         session.beats.extend((self._sweep, self._check))
-        session.repeated[self._name] = "keep", self._name, session.milliseconds
+        session.repeated[self._claims_key] = "keep", self._claims_key, session.milliseconds
 
     # ------------------------------------------------------------ claims
 
-    def _claim(self, key: str) -> tuple[Any, ...]:
+    def _claim_command(self, key: str) -> tuple[object, ...]:
         return "claim", self._system.name, key, self._session.milliseconds
 
-    async def _holder(self, key: str) -> str:
+    async def _claim(self, key: str) -> str:
         """Claim an actor; return the process that has it, or "" for this one."""
         session = self._session
 
         def read(results: list[bytes]) -> str:
-            if not results[0] and session.presence.is_valid:
-                self._held[key] = None  # at once, so that the end of the lease cannot miss it
-            return results[0].decode()
+            holder = results[0].decode()
+            if not holder and session.presence.is_valid:
+                self._held_keys[key] = None  # at once, so that the end of the lease cannot miss it
+            return holder
 
         try:
             async with asyncio.timeout(session.session_timeout):
-                while key not in self._held:
-                    if holder := await session.call(self._claim(key), read=read):
+                while key not in self._held_keys:
+                    holder = await session.call(self._claim_command(key), read=read)
+                    if holder:
                         return str(holder)
-                    if key not in self._held:  # until the server has heard of this process again
+                    if key not in self._held_keys:  # wait until the lease is renewed
                         await asyncio.sleep(session.session_timeout / 10)
         except TimeoutError:
             raise ConnectionError(
@@ -118,79 +123,85 @@ class RedisRegistryStore(RegistryStore):
             ActiveElsewhere: If another process has the actor.
             ConnectionError: If the server cannot be reached for the broker's `session_timeout`.
         """
-        if await self._holder(key):
+        other_process = await self._claim(key)
+        if other_process:
             raise ActiveElsewhere(f"{self._root}{_path(key)}")
 
     @override
     def holds(self, key: str) -> bool:
         """Tell whether no other process can have started the actor."""
-        return key in self._held and self._session.presence.is_valid
+        return key in self._held_keys and self._session.presence.is_valid
 
     @override
     async def delete(self, key: str) -> None:
         """Forget a key, unless another process has the actor by now."""
-        self._held.pop(key, None)
+        self._held_keys.pop(key, None)
         session = self._session
-        session.send(("release", self._name, key))
+        session.send(("release", self._claims_key, key))
         if session.presence.is_valid:  # else the server cannot be reached now
             with suppress(TimeoutError):
                 async with asyncio.timeout(session.session_timeout):
-                    await session.call()  # and so the call before
+                    await session.call()  # calls keep their order, so this waits for the release
 
     @override
     async def list_all(self) -> list[str]:
         """List the keys of all living processes."""
-        commands = ("HGETALL", self._name), ("processes_of", self._system.name)
-        found, living = await self._session.call(*commands)
-        return [key.decode() for key, process in pairs(found) if process in living]
+        get_claims = ("HGETALL", self._claims_key)
+        get_processes = ("processes_of", self._system.name)
+        claims, living = await self._session.call(get_claims, get_processes)
+        return [key.decode() for key, process in pairs(claims) if process in living]
 
     def _claim_again(self) -> None:
         def read(keys: list[str], holders: list[bytes]) -> None:
-            self._lose([key for key, by in zip(keys, holders, strict=True) if by])
+            self._lose([key for key, holder in zip(keys, holders, strict=True) if holder])
 
-        held = list(self._held)
-        for keys in (held[at : at + _AT_ONCE] for at in range(0, len(held), _AT_ONCE)):
-            self._session.send(*map(self._claim, keys), read=partial(read, keys))
+        held = list(self._held_keys)
+        for start in range(0, len(held), _CLAIMS_PER_CALL):
+            keys = held[start : start + _CLAIMS_PER_CALL]
+            self._session.send(*map(self._claim_command, keys), read=partial(read, keys))
 
     def _check(self) -> None:
-        """Look at the oldest claim: a server that evicts keys can lose the hash, and no more."""
+        """Check one claim. A server that evicts keys loses the whole hash, or nothing of it."""
 
         def read(holders: list[bytes | None]) -> None:
             if holders != [self._session.process.encode()]:
                 self._claim_again()
 
-        if self._held:
-            self._session.send(("HGET", self._name, next(iter(self._held))), read=read)
+        if self._held_keys:
+            oldest = next(iter(self._held_keys))
+            self._session.send(("HGET", self._claims_key, oldest), read=read)
 
     def _lose(self, keys: list[str]) -> None:
         """Stop actors that another process has, or may have."""
-        if keys := [key for key in keys if key in self._held]:
+        keys = [key for key in keys if key in self._held_keys]
+        if keys:
             text = (
                 "this process has lost contact with Redis at %s, so other processes may run its "
                 "virtual actors; they stop here without on_stopped (%d)"
             )
             self._system.log.warning(text, self._session.address, len(keys))
         for key in keys:
-            del self._held[key]
-            if (cell := self._system.cells.get(_path(key))) is not None:
+            del self._held_keys[key]
+            cell = self._system.cells.get(_path(key))
+            if cell is not None:
                 if cell.cold_state.in_last_hooks:
-                    cell.cancel()  # which a stop does not do
+                    cell.cancel()  # a stop would let `on_stopped` finish
                 self._system.stop_cell(cell, "now")
 
     def _sweep(self) -> None:
-        """Delete the claims of dead processes among the next ones; go on if there were some."""
+        """Delete the claims of dead processes among the next ones; continue if there were some."""
 
         def read(results: list[Any]) -> None:
             self._cursor, has_deleted = results[0]
             if has_deleted and not self._system.closing:
                 self._sweep()
 
-        self._session.send(("sweep", self._name, self._cursor), read=read)
+        self._session.send(("sweep", self._claims_key, self._cursor), read=read)
 
     # ------------------------------------------------------------ messages
 
-    def _stand_in(self, activation: Activation) -> RemoteCell:
-        """Return what takes the messages of an actor that is not active here."""
+    def _new_proxy(self, activation: Activation) -> RemoteCell:
+        """Return the proxy that takes the messages of an actor that is not active here."""
         path = f"{self._root}{activation.name.path}"
         return RemoteCell(partial(self._send, activation), self._system, path, activation.kind)
 
@@ -203,34 +214,42 @@ class RedisRegistryStore(RegistryStore):
 
     async def _find(self, key: str) -> str:
         """Return the process in which an actor is to run; "" if no other one has it or can."""
-        process = await self._holder(key)
+        process = await self._claim(key)
         if process or not self._system.closing or _path(key) in self._system.cells:
             return process
+        # This process is shutting down, so it chooses another one.
         await self.delete(key)
         (living,) = await self._session.call(("processes_of", self._system.name))
-        closing = {self._session.process, *self._remote.pending.closing}
-        return min({str(each.decode()) for each in living} - closing, default="")
+        closing = {self._session.process, *self._remote.pending.closing_processes}
+        candidates = {str(name.decode()) for name in living} - closing
+        return min(candidates, default="")
 
     async def _search(self, activation: Activation) -> None:
         """Find the process of an actor, and give it the messages that wait."""
-        name, system = activation.name, self._system
-        process, error = "", None
+        name = activation.name
+        system = self._system
+        process = ""
+        error: Exception | None = None
         try:
             process = await self._find(name.key)
         except Exception as caught:
             error = caught
         except asyncio.CancelledError:  # the session ends
-            error = ActorStopped(name.path, None, _LATE)
-        waiting, active = self._waiting.pop(name), system.activations.active.get(name)
-        if not (process or error or active or system.closing):
+            error = ActorStopped(name.path, None, _SHUTTING_DOWN)
+        waiting = self._waiting.pop(name)
+        active = system.activations.active.get(name)
+        is_claimed_here = not process and error is None
+        if is_claimed_here and active is None and not system.closing:
             activation.start(waiting)
             if name not in system.activations.active:  # its constructor has failed
                 await self.delete(name.key)
             return
         for envelope in waiting:
             reply = envelope.under_way if envelope.reply is None else envelope.reply
-            # The shutdown does not wait for an ask from outside. One of another process goes back.
-            is_late = system.closing and envelope.reply is not None and envelope.sender_cell is None
+            # A shutdown does not wait for an ask whose sender is no actor of this system, so that
+            # is not passed on. If another process has sent it, the error hands it back.
+            is_from_outside = envelope.reply is not None and envelope.sender_cell is None
+            is_late = system.closing and is_from_outside
             if reply.done():
                 continue
             if error is not None:
@@ -240,7 +259,8 @@ class RedisRegistryStore(RegistryStore):
             elif active is not None:
                 forward(active.cell, envelope)
             else:
-                reply.set_exception(ActorStopped(envelope.cell.full_path, envelope.message, _LATE))
+                path = envelope.cell.full_path
+                reply.set_exception(ActorStopped(path, envelope.message, _SHUTTING_DOWN))
 
 
 def _path(key: str) -> str:
