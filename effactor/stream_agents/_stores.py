@@ -38,6 +38,7 @@ from effactor._quoting import class_of, quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.topics._codecs import Encoded
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -170,7 +171,7 @@ class TableStore:
         latest = await system.topics.broker.latest(self.changelog)
         self._early = None
         self.system = system
-        self._codec = self.changelog.codec.including(system.codec)
+        self._codec = self.changelog.codec.including(encoding_of(system).codec)
         for key, entry in (*latest.items(), *early):
             self.receive(key, entry)
         self._worker = uuid4().hex[:12]

@@ -25,6 +25,8 @@ from typing_extensions import override
 from effactor import ActorSystem
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.values import Values, is_same_digest, shown
 
 VALUES = Values()
@@ -205,7 +207,7 @@ def test_a_type_that_is_no_longer_registered_is_undecodable() -> None:
 
 async def test_the_codec_of_a_system_teaches_its_stores() -> None:
     async with ActorSystem(codec=Codec().with_(Money, encode=cents_of, decode=Money)) as system:
-        values = system._system.values.with_shared({})  # pyright: ignore[reportPrivateUsage]
+        values = encoding_of(system_of(system)).values.with_shared({})
         assert round_trip(Money(1), values) == Money(1)
 
 

@@ -22,6 +22,7 @@ from effactor_interpreters.remote.encoding import RequestHeader, write, write_op
 from effactor_interpreters.remote.hosted import HostedActors
 from effactor_interpreters.remote.pending_requests import PendingRequests, RemoteRequest
 from effactor_interpreters.runtime.messages.replies import handler_failed, when_settled
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -245,7 +246,7 @@ class RemoteActors:
     def _encode(self, envelope: MessageEnvelope, *, may_move: bool) -> tuple[RequestHeader, bytes]:
         """Return the header and the JSON of a message."""
         system = envelope.cell.system
-        codec = self._codec.including(system.codec)
+        codec = self._codec.including(encoding_of(system).codec)
         encoded = write(envelope.message, codec)
         options = write_options(envelope, codec)
         # Always with an id: by that, a persistent actor recognizes a message that is sent again.

@@ -14,6 +14,7 @@ from effactor_interpreters.runtime.lifecycle.instance import host_of
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -49,7 +50,7 @@ class RemoteReply:
     def set_message(self, message: object, system: System) -> None:
         """Learn the message, and the system whose registered types the reply may have."""
         self.message = message
-        self._codec = self._codec.including(system.codec)
+        self._codec = self._codec.including(encoding_of(system).codec)
 
     def done(self) -> bool:
         """Tell whether it is settled, or the sender has stopped waiting."""

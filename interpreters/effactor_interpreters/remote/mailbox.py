@@ -44,6 +44,7 @@ from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.messages.outcomes import is_declared
 from effactor_interpreters.runtime.messages.replies import ROOM_OF, handler_failed, settle
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
 from effactor_interpreters.runtime.scheduling.states import stopped_error
 from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
 
@@ -357,7 +358,9 @@ class RedisInbox(Inbox):
         topics = actor.system.topics
         self.broker: RedisBroker = _shared_broker(mailbox.broker, topics)
         self._pending = RemoteActors.of(self.broker).pending
-        codec = codec_of(actor.behavior.message_types, mailbox.codec).including(actor.system.codec)
+        codec = codec_of(actor.behavior.message_types, mailbox.codec).including(
+            encoding_of(actor.system).codec
+        )
         self._topic = topic(mailbox.name, object, codec=codec)
         self._outbox = Outbox(mailbox, self.broker, self._topic)
         self.broker.session.beats.append(self._check)

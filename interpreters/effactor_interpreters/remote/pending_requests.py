@@ -16,6 +16,7 @@ from effactor.errors import ActorStopped, AskLost, Failed
 from effactor_interpreters.brokers.redis.client import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
 from effactor_interpreters.runtime.messages.replies import handler_failed
+from effactor_interpreters.runtime.middleware.encoding import encoding_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -130,7 +131,7 @@ class PendingRequests:
         message = request.message
         codec = self._codec
         if request.envelope is not None:
-            codec = codec.including(request.envelope.cell.system.codec)
+            codec = codec.including(encoding_of(request.envelope.cell.system).codec)
         del self.requests[request.id]
         try:
             if kind == b"refused":

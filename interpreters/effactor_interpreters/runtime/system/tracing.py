@@ -8,6 +8,7 @@ from effactor._arguments import check_type
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.runtime.scheduling.scheduler import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.topics.part import Topics
 
 if TYPE_CHECKING:
     from opentelemetry.metrics import MeterProvider
@@ -52,4 +53,7 @@ def trace_messages(
 
     metrics = Metrics(inner, meter_provider)
     inner.trace_with(tracer)
+    subscriptions = inner.parts.get(Topics).subscriptions
+    if subscriptions is not None:  # later ones take the carrier themselves
+        subscriptions.broker.carrier = inner.carrier
     return metrics.listener

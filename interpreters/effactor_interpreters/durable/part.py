@@ -1,0 +1,99 @@
+"""`DurableRuns`: the part through which shutdown, dump and metrics reach the open `Durable`s."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, final
+
+from typing_extensions import override
+
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.runtime.middleware.stores import Stores, stores_of
+from effactor_interpreters.runtime.parts import Part, Reading
+from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.storage.store import Store
+
+if TYPE_CHECKING:
+    from effactor_interpreters.durable.engine import Engine
+    from effactor_interpreters.durable.performer import Performer
+
+_RUNS: Final = "effactor.durable.runs"
+
+
+@final
+@dataclass(eq=False)
+class OpenDurable:
+    """A `Durable` between entering and leaving it."""
+
+    engine: Engine
+    performer: Performer
+    store: Store | None
+    grace_period: float
+
+    async def suspend(self, seconds: float) -> None:
+        """Start no more steps, and wait for those in flight, at most for *seconds*."""
+        self.performer.is_suspending = True
+        await self.engine.suspend(min(self.grace_period, seconds))
+
+
+def durable_runs_of(system: System) -> DurableRuns:
+    """Return the durable runs of a system. The first call attaches the part."""
+    return system.parts.find(DurableRuns) or system.parts.attach(DurableRuns(stores_of(system)))
+
+
+@final
+class DurableRuns(Part):
+    """The open `Durable`s of one system."""
+
+    def __init__(self, stores: Stores) -> None:
+        self._stores = stores
+        self._open: list[OpenDurable] = []
+
+    def add(self, durable: OpenDurable) -> None:
+        """Learn that a `Durable` is entered. Persistent actors use its store from now on.
+
+        Raises:
+            ValueError: If another is open with another store, whose actors this one would move.
+        """
+        if self._open and durable.store is not self._stores.current:
+            raise ValueError("Durable: another is open in this system; give both one store=")
+        self._open.append(durable)
+        self._stores.of_durables.append(durable.store)
+
+    def remove(self, durable: OpenDurable) -> None:
+        """Learn that a `Durable` was left."""
+        self._open.remove(durable)
+        self._stores.of_durables.remove(durable.store)
+
+    @override
+    def suspend(self, seconds: float) -> Awaitable[object] | None:
+        return self._suspend_all(seconds) if self._open else None
+
+    async def _suspend_all(self, seconds: float) -> None:
+        await asyncio.gather(*(durable.suspend(seconds) for durable in self._open))
+
+    @override
+    def closing(self) -> None:
+        for durable in self._open:
+            durable.engine.interrupt()
+
+    @override
+    def programs(self) -> dict[str, Fiber]:
+        fibers: dict[str, Fiber] = {}
+        for durable in list(self._open):
+            for machine in durable.engine.machines():
+                if machine.fiber is not None:
+                    fibers[f"the run {machine.run!r}"] = machine.fiber
+        return fibers
+
+    @override
+    async def gauge(self, name: str) -> list[Reading]:
+        if name != _RUNS:
+            return []
+        counts = Counter[str]()
+        for durable in list(self._open):
+            counts.update(await durable.engine.counts())
+        return [Reading(runs, {"effactor.run.state": state}) for state, runs in counts.items()]
