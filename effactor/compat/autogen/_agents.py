@@ -81,7 +81,7 @@ class HandlerDecorator:
         """
 
         def marked(method: Any) -> Any:
-            handler = Handler(method, self.is_rpc, match)
+            handler = AgentHandler(method, self.is_rpc, match)
             if not iscoroutinefunction(unwrap(method)):
                 raise TypeError(
                     f"@message_handler: expected an `async def` method, got {quoted(method)}; "
@@ -100,7 +100,7 @@ rpc: Final = HandlerDecorator(is_rpc=True)
 
 @final
 @dataclass(frozen=True, slots=True)
-class Handler:
+class AgentHandler:
     """A marked method, and what it takes."""
 
     method: Method
@@ -112,28 +112,33 @@ class Handler:
         """Which messages of its classes it is for, in words; empty for all."""
         if self.is_rpc is False:
             return " only if it is published (@event)"
-        return "" if self.match is None else " only if match= accepts it"
+        if self.match is not None:
+            return " only if match= accepts it"
+        return ""
 
-    def takes(self, message: Any, context: MessageContext) -> bool:
+    def takes(self, message: object, context: MessageContext) -> bool:
         """Return whether it is for this message, whose class fits."""
-        return self.is_rpc in {None, context.is_rpc} and (
-            self.match is None or self.match(message, context)
-        )
+        if self.is_rpc is not None and self.is_rpc != context.is_rpc:
+            return False
+        return self.match is None or self.match(message, context)
 
 
-def never_waits(method: Any) -> bool:
+def never_waits(method: object) -> bool:
     """Return whether an `async def` function has no `await`, so that its calls cannot overlap."""
     code = getattr(method, "__code__", None)
-    return iscoroutinefunction(method) and code is not None and _SEND not in code.co_code[::2]
+    if code is None or not iscoroutinefunction(method):
+        return False
+    opcodes = code.co_code[::2]  # each instruction has two bytes: its opcode and its argument
+    return _SEND not in opcodes
 
 
-def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[Handler, ...]]:
+def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[AgentHandler, ...]]:
     """Find the handlers of a class, inherited ones included."""
-    found: dict[type[Any], tuple[Handler, ...]] = {}
+    handlers: dict[type[Any], tuple[AgentHandler, ...]] = {}
     for name in dir(cls):
-        method: Any = getattr(cls, name, None)
-        handler: Handler | None = getattr(method, _MARK, None)
-        if handler is None:
+        method = getattr(cls, name, None)
+        handler: AgentHandler | None = getattr(method, _MARK, None)
+        if method is None or handler is None:
             continue
         where = f"{cls.__qualname__}.{name}"
         try:
@@ -145,8 +150,8 @@ def handlers_of(cls: type[Any]) -> dict[type[Any], tuple[Handler, ...]]:
             ) from error
         for kind, _priority in kinds:
             # Not the marked function: another decorator may have wrapped it.
-            found[kind] = (*found.get(kind, ()), replace(handler, method=method))
-    return found
+            handlers[kind] = (*handlers.get(kind, ()), replace(handler, method=method))
+    return handlers
 
 
 @runtime_checkable
@@ -213,9 +218,9 @@ class RoutedAgent:
     may_wait: ClassVar[bool] = True
     """Whether handlers may overlap, because one of them has an `await`. Others run quicker."""
 
-    _handlers: ClassVar[dict[type[Any], tuple[Handler, ...]]] = {}
-    # Of classes of messages for which there is no choice.
-    _only_handlers: ClassVar[dict[type[Any], Method]] = {}
+    _handlers: ClassVar[dict[type[Any], tuple[AgentHandler, ...]]] = {}
+    # A shortcut for the classes of messages whose first handler has no condition.
+    _unconditional_handlers: ClassVar[dict[type[Any], Method]] = {}
 
     def __init__(self, description: str) -> None:
         """Get the id from the engine that creates the agent."""
@@ -230,16 +235,16 @@ class RoutedAgent:
         """Find and check the handlers."""
         super().__init_subclass__(**kwargs)
         cls._handlers = handlers_of(cls)
-        cls._only_handlers = {
-            kind: handlers[0].method
-            for kind, handlers in cls._handlers.items()
-            if handlers[0].is_rpc is None and handlers[0].match is None
-        }
+        cls._unconditional_handlers = {}
+        methods: list[Method] = []
+        for kind, handlers in cls._handlers.items():
+            first = handlers[0]
+            if first.is_rpc is None and first.match is None:
+                cls._unconditional_handlers[kind] = first.method
+            methods += [handler.method for handler in handlers]
         hooks = ("on_message", "on_message_impl", "on_unhandled_message")
-        is_own = any(getattr(cls, name) is not getattr(RoutedAgent, name) for name in hooks)
-        cls.may_wait = is_own or any(
-            not never_waits(each.method) for several in cls._handlers.values() for each in several
-        )
+        has_own_hook = any(getattr(cls, name) is not getattr(RoutedAgent, name) for name in hooks)
+        cls.may_wait = has_own_hook or not all(never_waits(method) for method in methods)
 
     @property
     def metadata(self) -> AgentMetadata:
@@ -253,7 +258,7 @@ class RoutedAgent:
     def on_message_impl(self, message: Any, ctx: MessageContext) -> Awaitable[Any]:
         """Call the first matching handler of a message."""
         kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-        method = self._only_handlers.get(kind)
+        method = self._unconditional_handlers.get(kind)
         if method is not None:
             return method(self, message, ctx)
         for base in kind.__mro__:
@@ -269,8 +274,11 @@ class RoutedAgent:
             Unhandled: If its sender waits for a reply.
         """
         if ctx.is_rpc:
-            known = self._handlers
-            handled = (kind.__name__ + each.condition for kind in known for each in known[kind])
+            handled = [
+                kind.__name__ + handler.condition
+                for kind, handlers in self._handlers.items()
+                for handler in handlers
+            ]
             raise Unhandled(str(self.id), message, tuple(dict.fromkeys(handled)))
 
     async def send_message(
@@ -330,13 +338,13 @@ class RoutedAgent:
         Raises:
             ValueError: If the type is registered already.
         """
-        made = await runtime.register_agent_builder(type, factory, expected_class=cls)
+        agent_type = await runtime.register_agent_builder(type, factory, expected_class=cls)
         if not skip_class_subscriptions:
             for topic in dict.fromkeys(cls.topics):
-                await runtime.subscribe(TopicSubscription(topic, made.type))
+                await runtime.subscribe(TopicSubscription(topic, agent_type.type))
         if not skip_direct_message_subscription:
-            await runtime.subscribe(TopicPrefixSubscription(f"{made.type}:", made.type))
-        return made
+            await runtime.subscribe(TopicPrefixSubscription(f"{agent_type.type}:", agent_type.type))
+        return agent_type
 
 
 class ClosureAgent(RoutedAgent):
@@ -371,13 +379,20 @@ class ClosureAgent(RoutedAgent):
         class Closure(ClosureAgent):
             handle = message_handler(closure)
 
-        skips = {"skip_direct_message_subscription": skip_direct_message_subscription}
-        made = await Closure.register(runtime, type, lambda: Closure(description), **skips)
-        with AgentInstantiationContext.populate_context((runtime, AgentId(made, "default"))):
-            found = subscriptions()
-            for each in await found if isawaitable(found) else found:
-                await runtime.subscribe(each)
-        return made
+        agent_type = await Closure.register(
+            runtime,
+            type,
+            lambda: Closure(description),
+            skip_direct_message_subscription=skip_direct_message_subscription,
+        )
+        # `DefaultSubscription()` reads the type of its agents from this context.
+        with AgentInstantiationContext.populate_context((runtime, AgentId(agent_type, "default"))):
+            wanted = subscriptions()
+            if isawaitable(wanted):
+                wanted = await wanted
+            for subscription in wanted:
+                await runtime.subscribe(subscription)
+        return agent_type
 
 
 @also_spelled(topic="topic_type")
@@ -404,5 +419,6 @@ def default_subscription(cls: A) -> A: ...
 def default_subscription() -> Callable[[A], A]: ...
 def default_subscription(cls: Any = None) -> Any:
     """Subscribe the agents of a class to the topic `default` of `DefaultTopicId()`."""
-    subscribed: Any = topic_subscription("default")
-    return subscribed if cls is None else subscribed(cls)
+    if cls is None:
+        return topic_subscription("default")
+    return topic_subscription("default")(cls)

@@ -25,7 +25,7 @@ F = TypeVar("F", bound="Future[Any]")
 C = TypeVar("C", bound="Callable[..., Any]")
 
 
-def also_spelled(**ours: str) -> Callable[[C], C]:
+def also_spelled(**spellings: str) -> Callable[[C], C]:
     """Let a function or class take further keywords: `topic="type"` passes `topic=` as `type=`."""
 
     def decorate(target: Any) -> Any:
@@ -37,7 +37,9 @@ def also_spelled(**ours: str) -> Callable[[C], C]:
         def respelled(*arguments: Any, **keywords: Any) -> Any:
             if not keywords:
                 return target(*arguments)
-            renamed = {ours[name]: keywords.pop(name) for name in ours if name in keywords}
+            renamed = {
+                spellings[name]: keywords.pop(name) for name in spellings if name in keywords
+            }
             return target(*arguments, **renamed, **keywords)
 
         return respelled
@@ -128,7 +130,8 @@ class AgentInstantiationContext:
         Raises:
             RuntimeError: If no agent is being created here.
         """
-        return _building()[0]
+        engine, _ = _building()
+        return engine
 
     current_runtime = current_engine
 
@@ -139,7 +142,8 @@ class AgentInstantiationContext:
         Raises:
             RuntimeError: If no agent is being created here.
         """
-        return _building()[1]
+        _, agent_id = _building()
+        return agent_id
 
     @staticmethod
     @contextmanager

@@ -15,7 +15,7 @@ from effactor._lazy import lazy_module
 from effactor._quoting import error_text, quoted
 from effactor.actors._envelope import Middleware, SendOptions
 from effactor.actors._supervision import ShutdownMode, When
-from effactor.compat.autogen._actors import Actors, Agents, settle
+from effactor.compat.autogen._actors import AgentActors
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import (
     CancellationToken,
@@ -23,6 +23,7 @@ from effactor.compat.autogen._contexts import (
     MessageContext,
     also_spelled,
 )
+from effactor.compat.autogen._held_messages import settle
 from effactor.compat.autogen._ids import (
     AgentId,
     AgentMetadata,
@@ -31,6 +32,7 @@ from effactor.compat.autogen._ids import (
     Subscription,
     recipients,
 )
+from effactor.compat.autogen._instances import AgentInstances
 from effactor.compat.autogen._observer import MessageSerializer, Observer
 from effactor.errors import ActorStopped, AskCancelled
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
@@ -42,7 +44,7 @@ else:
     otel_trace = lazy_module("opentelemetry.trace")
 
 
-_CHANNELS: Final = 1024
+_CACHED_CHANNELS: Final = 1024
 """Channels whose recipients are remembered."""
 
 
@@ -77,13 +79,14 @@ class LocalAgentEngine:
         middlewares: Sequence[Middleware] = (),
     ) -> None:
         self._observer = Observer(tracer_provider, ignores_errors=ignore_unhandled_exceptions)
-        self._agents = Agents(self)
-        self._actors = Actors(self._agents, self._observer, idle_seconds, middlewares)
-        self._turns = self._actors.turns
-        self._runs = False
-        self._name = ""  # begins the ids of messages: to draw each would take longer than to send
+        self._agents = AgentInstances(self)
+        self._actors = AgentActors(self._agents, self._observer, idle_seconds, middlewares)
+        self._held = self._actors.held
+        self._is_running = False
+        # An id is this prefix and a number. Drawing a random id takes longer than sending.
+        self._id_prefix = ""
         self._numbers = count(1)
-        self._subscribe({})
+        self._set_subscriptions({})
 
     # ------------------------------------------------------------ messages
 
@@ -123,15 +126,16 @@ class LocalAgentEngine:
         return await self._send(recipient, delivery)
 
     async def _send(self, recipient: AgentId, delivery: Delivery) -> Any:
-        steps = not self._runs
-        if steps:
-            await self._turns.wait(delivery.context.cancellation_token, self._actors.system.log)
+        token = delivery.context.cancellation_token
+        is_held = not self._is_running
+        if is_held:
+            await self._held.wait_for_turn(token, self._actors.system.log)
         try:
             reply = await self._actors.find(recipient).ask(delivery, options=delivery.options)
         except AskCancelled as error:
             raise CancelledError(str(error)) from error
-        if steps and not self._runs:  # the reply is a message, too
-            await self._turns.wait(delivery.context.cancellation_token, self._actors.system.log)
+        if is_held and not self._is_running:  # the reply is a message, too
+            await self._held.wait_for_turn(token, self._actors.system.log)
         return reply
 
     async def publish_message(
@@ -163,67 +167,71 @@ class LocalAgentEngine:
             self._publish(delivery)
         system = self._actors.system
         if system.told >= MANY_TOLD:
-            await system.let_others_run()  # what only publishes would hold the event loop
+            await system.let_others_run()  # or a loop that only publishes would block others
 
     def _publish(self, delivery: Delivery) -> None:
         """Bring a message to its subscribers, or let it wait for the start."""
         tell = partial(self._observer.told, self._tell) if delivery.is_observed else self._tell
-        if self._runs:
+        if self._is_running:
             tell(delivery)
         else:
-            self._turns.put(partial(tell, delivery))
+            self._held.put(partial(tell, delivery))
 
     def _tell(self, delivery: Delivery) -> None:
-        context, options, find = delivery.context, delivery.options, self._actors.find
+        context = delivery.context
         agents = self._recipients(context.topic_id)
         system = self._actors.system
         for agent_id in agents:
             if agent_id != context.sender:
                 try:
-                    find(agent_id).tell_nowait(delivery, options)
+                    self._actors.find(agent_id).tell_nowait(delivery, delivery.options)
                 except ActorStopped as error:  # the engine stops, and builds no agents any more
                     system.dead_letter(delivery, f"/{system.name}/{agent_id}", str(error), CLOSED)
         system.told += len(agents)
 
     def _delivery(
         self,
-        message: Any,
+        message: object,
         channel: MessageChannel | None,
         sender: AgentId | None,
         token: CancellationToken | None,
         message_id: str | None,
     ) -> Delivery:
         if message_id is None:
-            if not self._name:
-                self._name = self._actors.system.world.identity()
-            message_id = f"{self._name}-{next(self._numbers)}"
-        options = None if token is None else SendOptions(cancellation=token)
-        token = token or CancellationToken()
-        context = MessageContext(sender, channel, channel is None, token, message_id)
+            if not self._id_prefix:
+                self._id_prefix = self._actors.system.world.identity()
+            message_id = f"{self._id_prefix}-{next(self._numbers)}"
+        options = None
+        if token is None:
+            token = CancellationToken()
+        else:
+            options = SendOptions(cancellation=token)
+        is_rpc = channel is None
+        context = MessageContext(sender, channel, is_rpc, token, message_id)
         return Delivery(message, context, options)
 
     @property
     def unprocessed_messages_count(self) -> int:
         """Number of waiting messages."""
-        return len(self._turns) + self._actors.waiting
+        return len(self._held) + self._actors.waiting
 
     # ------------------------------------------------------------ subscriptions, the log
 
-    def _subscribe(self, subscriptions: dict[str, Subscription]) -> None:
+    def _set_subscriptions(self, subscriptions: dict[str, Subscription]) -> None:
         self._subscriptions = subscriptions
-        self._failed = set[str]()  # ids of those whose errors were logged
-        self._recipients = lru_cache(_CHANNELS)(self._find_recipients)
+        self._logged_subscriptions = set[str]()  # ids of those whose errors were logged
+        self._recipients = lru_cache(_CACHED_CHANNELS)(self._find_recipients)
 
     def _find_recipients(self, channel: MessageChannel) -> tuple[AgentId, ...]:
         subscriptions = self._subscriptions.values()
         check = partial(self._agents.check, "publish_message")
-        found, failed = recipients(subscriptions, channel, check)
-        for name, error in failed.items():
-            if name not in self._failed:
+        agents, errors = recipients(subscriptions, channel, check)
+        for name, error in errors.items():
+            if name not in self._logged_subscriptions:
+                self._logged_subscriptions.add(name)
                 text = error_text(error)
                 self._actors.system.log.error("the subscription %r is ignored: %s", name, text)
-        self._failed |= failed.keys()
-        return found
+        return agents
 
     async def subscribe(self, subscription: Subscription) -> None:
         """Add a subscription.
@@ -241,7 +249,7 @@ class LocalAgentEngine:
             )
         if subscription.id in self._subscriptions:
             raise ValueError(f"subscribe: the subscription {subscription.id!r} already exists")
-        self._subscribe(self._subscriptions | {subscription.id: subscription})
+        self._set_subscriptions(self._subscriptions | {subscription.id: subscription})
 
     async def unsubscribe(self, id: str) -> None:  # noqa: A002 - the name that AutoGen has for it
         """Remove a subscription by its id.
@@ -251,7 +259,9 @@ class LocalAgentEngine:
         """
         if id not in self._subscriptions:
             raise LookupError(f"unsubscribe: there is no subscription {quoted(id)}")
-        self._subscribe({name: each for name, each in self._subscriptions.items() if name != id})
+        remaining = dict(self._subscriptions)
+        del remaining[id]
+        self._set_subscriptions(remaining)
 
     def register_msg_serializer(
         self, serializer: MessageSerializer[Any] | Sequence[MessageSerializer[Any]]
@@ -261,7 +271,8 @@ class LocalAgentEngine:
         Raises:
             ValueError: If the class already has another serializer.
         """
-        self._observer.register(serializer if isinstance(serializer, Sequence) else [serializer])
+        serializers = serializer if isinstance(serializer, Sequence) else [serializer]
+        self._observer.register(serializers)
 
     # ------------------------------------------------------------ agents
 
@@ -289,10 +300,11 @@ class LocalAgentEngine:
             ValueError: If the type is already registered.
             TypeError: If *agent_factory* has other arguments.
         """
-        made = AgentType(type) if isinstance(type, str) else type
-        self._agents.register(made.type, agent_factory, expected_class)
-        self._subscribe(self._subscriptions)  # those that are for it count from now on
-        return made
+        agent_type = AgentType(type) if isinstance(type, str) else type
+        self._agents.register(agent_type.type, agent_factory, expected_class)
+        # This empties the cache of recipients: earlier subscriptions may be for the new type.
+        self._set_subscriptions(self._subscriptions)
+        return agent_type
 
     async def get(
         self, id_or_type: AgentId | AgentType | str, /, key: str = "default", *, lazy: bool = True
@@ -325,15 +337,18 @@ class LocalAgentEngine:
 
     async def agent_metadata(self, agent: AgentId) -> AgentMetadata:
         """Return the metadata of an agent."""
-        return (await self._actors.agent(agent)).metadata
+        instance = await self._actors.agent(agent)
+        return instance.metadata
 
     async def agent_save_state(self, agent: AgentId) -> Mapping[str, Any]:
         """Return the state of an agent."""
-        return await (await self._actors.agent(agent)).save_state()
+        instance = await self._actors.agent(agent)
+        return await instance.save_state()
 
     async def agent_load_state(self, agent: AgentId, state: Mapping[str, Any]) -> None:
         """Load the state of an agent."""
-        await (await self._actors.agent(agent)).load_state(state)
+        instance = await self._actors.agent(agent)
+        await instance.load_state(state)
 
     async def save_state(self) -> Mapping[str, Any]:
         """Return the states of all existing agents, by `type/key`."""
@@ -346,11 +361,11 @@ class LocalAgentEngine:
         Raises:
             LookupError: If a type is not registered; then no state is loaded.
         """
-        states = {AgentId.from_str(name): each for name, each in state.items()}
+        states = {AgentId.from_str(name): agent_state for name, agent_state in state.items()}
         for agent_id in states:
             self._agents.check("load_state", agent_id.type)
-        for agent_id, each in states.items():
-            await self.agent_load_state(agent_id, each)
+        for agent_id, agent_state in states.items():
+            await self.agent_load_state(agent_id, agent_state)
 
     # The names that AutoGen has for these methods.
     add_subscription = subscribe
@@ -366,11 +381,12 @@ class LocalAgentEngine:
         Raises:
             RuntimeError: If the engine already runs, or there is no running event loop.
         """
-        if self._runs:
+        if self._is_running:
             raise RuntimeError("Engine is already started")
-        self._actors.system.bind()  # not where the first message comes from: maybe another thread
-        self._runs = True
-        self._turns.end(closed=False)
+        # Bind the event loop now, because the first message may come from another thread.
+        self._actors.system.bind()
+        self._is_running = True
+        self._held.release_all(closed=False)
 
     async def process_next(self) -> None:
         """Start to handle the next message, in an engine that was not started.
@@ -384,21 +400,23 @@ class LocalAgentEngine:
         Raises:
             RuntimeError: If the engine was started or closed.
         """
-        if self._runs or self._turns.closed:
-            why = (
-                "already handles messages by itself; call process_next only without start()"
-                if self._runs
-                else "was closed"
+        if self._is_running:
+            raise RuntimeError(
+                "process_next: the engine already handles messages by itself; call process_next "
+                "only without start()"
             )
-            raise RuntimeError(f"process_next: the engine {why}")
+        if self._held.closed:
+            raise RuntimeError("process_next: the engine was closed")
         self._observer.raise_errors()
-        await self._turns.come()
-        self._turns.take()
-        rest, building = len(self._turns), self._agents.unfinished
-        while not self._runs and (self._turns.woken or self._actors.waiting):
-            if building and len(self._turns) > rest:
-                break
-            await sleep(0.001 if building else 0)
+        await self._held.wait_for_message()
+        self._held.release_next()
+        held_before = len(self._held)
+        # Wait until the sender has resumed, and the message has left the mailboxes.
+        while not self._is_running and (self._held.woken or self._actors.waiting):
+            is_building = bool(self._agents.unfinished)
+            if is_building and len(self._held) > held_before:
+                break  # the builder may wait for the new message
+            await sleep(0.001 if is_building else 0)
 
     async def stop(self) -> None:
         """Wait for the running handlers, and stop. Waiting messages are rejected.
@@ -436,11 +454,11 @@ class LocalAgentEngine:
             Exception: Exceptions of agents that fail to close; several as a group. The other agents
                 are closed too.
         """
-        self._turns.end(closed=True)  # first, because handlers may wait for a turn
+        self._held.release_all(closed=True)  # first, because handlers may wait for a turn
         try:
-            self._runs = not await self._actors.end("after_current") and self._runs
+            await self._end_actors("after_current")
         except RuntimeError:
-            self._turns.closed = False
+            self._held.closed = False
             raise
         await self._agents.close(self._observer.errors)
         self._observer.raise_errors()
@@ -453,7 +471,13 @@ class LocalAgentEngine:
         return True
 
     async def _stop(self, mode: ShutdownMode | When) -> None:
-        if not self._runs:
+        if not self._is_running:
             raise RuntimeError("Engine is not started")
-        self._runs = not await self._actors.end(mode) and self._runs
+        await self._end_actors(mode)
         self._observer.raise_errors()
+
+    async def _end_actors(self, mode: ShutdownMode | When) -> None:
+        # If another call has ended them first, the engine may have been started again since.
+        is_first = await self._actors.end(mode)
+        if is_first:
+            self._is_running = False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self, TypedDict
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self, TypedDict
 
 from typing_extensions import override
 
@@ -141,7 +141,7 @@ def DefaultTopicId(type: str = "default", source: str | None = None) -> MessageC
     return MessageChannel(type, source)
 
 
-def _check(what: str, given: Any, allowed: re.Pattern[str] | None) -> None:
+def _check(what: str, given: object, allowed: re.Pattern[str] | None) -> None:
     if not isinstance(given, str):
         raise TypeError(f"{what} must be a string, got {quoted(given)}")
     if allowed is not None and not allowed.fullmatch(given):
@@ -195,7 +195,8 @@ class TopicSubscription:
     id: str
 
     def __init__(self, topic_type: str, agent_type: str | AgentType, id: str | None = None) -> None:  # noqa: A002
-        self.topic_type, self.agent_type = topic_type, str(agent_type)
+        self.topic_type = topic_type
+        self.agent_type = str(agent_type)
         self.id = id or f"{topic_type}->{agent_type}"
 
     def is_match(self, topic_id: MessageChannel) -> bool:
@@ -242,25 +243,32 @@ class DefaultSubscription(TopicSubscription):
         super().__init__(topic_type, agent_type)
 
 
+class Recipients(NamedTuple):
+    """Who receives what is published on a channel.
+
+    Attributes:
+        agents: Each agent once, in the order of its first subscription.
+        errors: The exceptions of subscriptions, by their ids.
+    """
+
+    agents: tuple[AgentId, ...]
+    errors: dict[str, Exception]
+
+
 def recipients(
     subscriptions: Iterable[Subscription],
     message_channel: MessageChannel,
     check: Callable[[str], object],
-) -> tuple[tuple[AgentId, ...], dict[str, Exception]]:
-    """List who receives what is published on a channel.
-
-    Returns:
-        Each agent once, in the order of its first subscription; and the exceptions of
-        subscriptions, by their ids.
-    """
-    found: dict[AgentId, None] = {}
-    failed: dict[str, Exception] = {}
-    for each in subscriptions:
+) -> Recipients:
+    """Find the agents of a channel. *check* raises for a type that is not registered."""
+    agents: dict[AgentId, None] = {}
+    errors: dict[str, Exception] = {}
+    for subscription in subscriptions:
         try:
-            if each.is_match(message_channel):
-                agent = each.map_to_agent(message_channel)
+            if subscription.is_match(message_channel):
+                agent = subscription.map_to_agent(message_channel)
                 check(agent.type)
-                found[agent] = None
+                agents[agent] = None
         except Exception as error:
-            failed[each.id] = error
-    return tuple(found), failed
+            errors[subscription.id] = error
+    return Recipients(tuple(agents), errors)

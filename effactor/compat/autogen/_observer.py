@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
     from contextlib import AbstractContextManager
 
+    from opentelemetry.context import Context
     from opentelemetry.trace import TracerProvider
 
     from effactor.compat.autogen._agents import Agent
@@ -53,12 +54,17 @@ class _Record:
 
     @override
     def __str__(self) -> str:
-        told: dict[str, str | None] = {}
-        for field in fields(cast("Any", self)):
+        record: dict[str, str | None] = {}
+        for field in fields(cast("Any", self)):  # each subclass is a dataclass
             value = getattr(self, field.name)
-            text = error_text(value) if isinstance(value, BaseException) else str(value)
-            told[field.name] = None if value is None else text
-        return json.dumps(told | {"type": type(self).__name__.removesuffix("Event")})
+            if value is None:
+                record[field.name] = None
+            elif isinstance(value, BaseException):
+                record[field.name] = error_text(value)
+            else:
+                record[field.name] = str(value)
+        record["type"] = type(self).__name__.removesuffix("Event")
+        return json.dumps(record)
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,23 +113,25 @@ def try_get_known_serializers_for_type(cls: type[Any]) -> list[MessageSerializer
     return []
 
 
-def payload_of(message: Any, serializers: dict[str, MessageSerializer[Any]]) -> str:
+def payload_of(message: object, serializers: dict[str, MessageSerializer[Any]]) -> str:
     """Write a message for the log.
 
     Returns:
         What the serializer of its class returns; without one, its fields as JSON, but for those
         that its repr hides.
     """
-    kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-    found = serializers.get(f"{kind.__module__}.{kind.__qualname__}")
-    found = found or serializers.get(kind.__name__)
-    if found is None:
-        written: Any = jsonable(message)
-        has_fields = isinstance(written, dict) and "fields" in written
-        return json.dumps(written["fields"] if has_fields else written)
+    kind = type(message)
+    serializer = serializers.get(f"{kind.__module__}.{kind.__qualname__}")
+    if serializer is None:
+        serializer = serializers.get(kind.__name__)
+    if serializer is None:
+        data = jsonable(message)
+        if isinstance(data, dict) and "fields" in data:
+            return json.dumps(data["fields"])
+        return json.dumps(data)
     try:
-        return found.serialize(message).decode()
-    except Exception:  # a log must not fail what it tells of
+        return serializer.serialize(message).decode()
+    except Exception:  # logging must not make the message fail
         return "Message could not be serialized"
 
 
@@ -138,7 +146,7 @@ _NO_SPAN: Final = nullcontext()
 
 
 class Observer:
-    """What an engine tells of its messages. The engine asks first whether anybody listens."""
+    """Logs and traces the messages of an engine, which calls it only if it `is_wanted`."""
 
     def __init__(self, provider: TracerProvider | None, *, ignores_errors: bool) -> None:
         self._tracer = provider.get_tracer("effactor LocalAgentEngine") if provider else None
@@ -147,7 +155,7 @@ class Observer:
             from opentelemetry import context, trace
 
             self._kinds = trace.SpanKind
-            self._here = context.get_current  # what `_span` takes as a parent
+            self._current_context = context.get_current  # `_span` takes its result as a parent
         self._ignores_errors = ignores_errors
         self.errors: list[Exception] = []
         self._serializers: dict[str, MessageSerializer[Any]] = {}
@@ -159,10 +167,11 @@ class Observer:
 
     def register(self, serializers: Iterable[MessageSerializer[Any]]) -> None:
         """Use serializers for the log."""
-        for each in serializers:
-            if self._serializers.setdefault(each.type_name, each) is not each:
+        for serializer in serializers:
+            registered = self._serializers.setdefault(serializer.type_name, serializer)
+            if registered is not serializer:
                 raise ValueError(
-                    f"register_msg_serializer: {each.type_name!r} already has a serializer"
+                    f"register_msg_serializer: {serializer.type_name!r} already has a serializer"
                 )
 
     # ------------------------------------------------------------ messages
@@ -171,10 +180,11 @@ class Observer:
         self,
         recipient: AgentId,
         delivery: Delivery,
-        send: Callable[[AgentId, Delivery], Awaitable[Any]],
-    ) -> Any:
+        send: Callable[[AgentId, Delivery], Awaitable[object]],
+    ) -> object:
         """Send a message by *send*, and return the reply."""
-        message, sender = delivery.message, delivery.context.sender
+        message = delivery.message
+        sender = delivery.context.sender
         self._log(message, sender, recipient, MessageKind.DIRECT, DeliveryStage.SEND)
         with self._span("create", recipient, message):
             with self._span("send", recipient, message):
@@ -186,7 +196,8 @@ class Observer:
 
     def published(self, delivery: Delivery, publish: Callable[[Delivery], None]) -> None:
         """Publish a message by *publish*, now or later."""
-        channel, message = delivery.context.topic_id, delivery.message
+        channel = delivery.context.topic_id
+        message = delivery.message
         sender = delivery.context.sender
         self._log(message, sender, channel, MessageKind.PUBLISH, DeliveryStage.SEND)
         with self._span("create", channel, message):
@@ -200,9 +211,10 @@ class Observer:
             self._mark(delivery)
             tell(delivery)
 
-    async def handled(self, agent: Agent, delivery: Delivery) -> Any:
+    async def handled(self, agent: Agent, delivery: Delivery) -> object:
         """Let an agent handle a message."""
-        message, context = delivery.message, delivery.context
+        message = delivery.message
+        context = delivery.context
         kind = MessageKind.DIRECT if context.is_rpc else MessageKind.PUBLISH
         self._log(message, context.sender, agent.id, kind, DeliveryStage.DELIVER)
         with self._span("process", agent.id, message, delivery.trace):
@@ -213,7 +225,7 @@ class Observer:
 
     def _log(
         self,
-        message: Any,
+        message: object,
         sender: AgentId | None,
         receiver: Receiver,
         kind: MessageKind,
@@ -226,31 +238,31 @@ class Observer:
     def _mark(self, delivery: Delivery) -> None:
         delivery.is_observed = True
         if self._tracer is not None:
-            delivery.trace = self._here()
+            delivery.trace = self._current_context()
 
     def _span(
-        self, operation: str, destination: Receiver, message: Any, parent: Any = None
-    ) -> AbstractContextManager[Any]:
+        self, operation: str, destination: Receiver, message: object, parent: Context | None = None
+    ) -> AbstractContextManager[object]:
         """Make the span `create`, `send`, `publish`, `process` or `ack` of a `with` block.
 
-        *parent* is the place of another span; None is the one in which this is called.
+        *parent* is the context of another span; None is the current one.
         """
         if self._tracer is None:
             return _NO_SPAN
-        to = ""
+        destination_name = ""
         if isinstance(destination, AgentId):
-            to = f"{destination.type}.({destination.key})-A"
+            destination_name = f"{destination.type}.({destination.key})-A"
         elif destination is not None:
-            to = f"{destination.type}.({destination.source})-T"
+            destination_name = f"{destination.type}.({destination.source})-T"
         attributes = {
             "messaging.operation": _OPERATIONS.get(operation, operation),
-            "messaging.destination": to,
+            "messaging.destination": destination_name,
         }
         if message is not None:
             attributes["messaging.message.type"] = type(message).__name__
         kind = self._kinds.PRODUCER if operation in _PRODUCERS else self._kinds.CONSUMER
         return self._tracer.start_as_current_span(
-            f"effactor {operation} {to}".rstrip(), parent, kind, attributes
+            f"effactor {operation} {destination_name}".rstrip(), parent, kind, attributes
         )
 
     # ------------------------------------------------------------ errors
@@ -267,7 +279,8 @@ class Observer:
 
     def raise_errors(self) -> None:
         """Raise the errors that were kept: one as it is, several as a group."""
-        errors, self.errors = self.errors, []
+        errors = self.errors
+        self.errors = []
         if len(errors) == 1:
             raise errors[0]
         if errors:

@@ -14,13 +14,9 @@ from effactor.compat.messaging._agents import (
     process_batch,
     process_with_limit,
 )
-from effactor.compat.messaging._delivery import (
-    AsyncMessageQueue,
-    AsyncOrchestrator,
-    EventBus,
-    QueuedOrchestrator,
-    QueueMessage,
-)
+from effactor.compat.messaging._event_bus import EventBus
+from effactor.compat.messaging._message_queue import AsyncMessageQueue, QueueMessage
+from effactor.compat.messaging._orchestrators import AsyncOrchestrator, QueuedOrchestrator
 
 __all__ = [
     "AgentError",

@@ -26,7 +26,7 @@ class AgentResponse:
     Attributes:
         data: The data; None if there is an error.
         error_code: The error code, such as `NOT_FOUND`, or None.
-        error_message: The error message, or None.
+        error_message: The error message; empty if there is no error.
         correlation_id: The correlation id of the message. It is set on delivery.
         cause: The exception of the handler if the code is `HANDLER_FAILED`; else None.
     """
@@ -66,7 +66,7 @@ class AgentError(Exception):
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:
-        # Without a call: subclasses have parameters of their own.
+        # Unpickling must not call `__init__`, because subclasses have other parameters.
         return Exception.__new__, (type(self), *self.args), self.__dict__
 
     def to_response(self, correlation_id: str | None = None) -> AgentResponse:
@@ -91,7 +91,7 @@ class AgentMessage(Message[AgentResponse, AgentError]):
     """A message that asks an agent to do something.
 
     Attributes:
-        action: The action. Agents recognise messages by it.
+        action: The action. Agents recognize messages by it.
         payload: The data for the action.
         id: Id of the message; a random UUID by default.
         correlation_id: Id that the response has too; the message's id by default.
@@ -108,7 +108,8 @@ class AgentMessage(Message[AgentResponse, AgentError]):
         """Complete the correlation id, and refuse a bare number as priority."""
         expected = "a Priority such as Priority(1)"
         check_type("AgentMessage", "priority", self.priority, Priority, expected)
-        object.__setattr__(self, "correlation_id", self.correlation_id or self.id)
+        if not self.correlation_id:
+            object.__setattr__(self, "correlation_id", self.id)
 
 
 def check(where: str, message: object, timeout: object = None) -> None:
@@ -219,7 +220,7 @@ async def process_batch(
     orchestrator: AsyncAgentProtocol, messages: Sequence[AgentMessage]
 ) -> list[AgentResponse]:
     """Let an orchestrator handle all messages concurrently; see `process_with_limit`."""
-    return await process_with_limit(orchestrator, messages, len(messages) or 1)
+    return await process_with_limit(orchestrator, messages, max(len(messages), 1))
 
 
 async def process_with_limit(

@@ -73,8 +73,8 @@ ONE = AgentId("one", "default")
 async def engine_with(seen: list[Any], *types: str, **options: Any) -> LocalAgentEngine:
     """Make an engine with a `Recorder` of each type."""
     engine = LocalAgentEngine(**options)
-    for each in types:
-        await Recorder.register(engine, each, lambda: Recorder(seen))
+    for type_ in types:
+        await Recorder.register(engine, type_, lambda: Recorder(seen))
     return engine
 
 

@@ -114,8 +114,8 @@ async def test_stop_when_idle_waits_for_the_others_if_a_handler_fails(
     seen: list[Any] = []
     engine = await engine_with(seen, "one")
     await kind.register(engine, "failing", lambda: kind([]))
-    for each in ("failing", "one"):
-        await engine.subscribe(TopicSubscription("news", each))
+    for type_ in ("failing", "one"):
+        await engine.subscribe(TopicSubscription("news", type_))
     engine.start()
     await engine.publish_message(Wait(5), NEWS)
     await engine.publish_message(Fail(), NEWS)
@@ -148,8 +148,8 @@ def test_an_agent_that_cannot_be_built_keeps_no_message_from_others(
         seen: list[Any] = []
         engine = await engine_with(seen, "one")
         await Recorder.register(engine, "failing", slowly if awaits else at_once)
-        for each in ("failing", "one"):
-            await engine.subscribe(TopicSubscription("news", each))
+        for type_ in ("failing", "one"):
+            await engine.subscribe(TopicSubscription("news", type_))
         engine.start()
         await engine.publish_message(Note("a"), NEWS)
         await asyncio.sleep(2)
@@ -204,10 +204,10 @@ async def test_overlapping_subscriptions_deliver_once(world: World) -> None:
 
 
 class Adding(Middleware):
-    """Adds a letter to each note, or drops it."""
+    """Adds a suffix to each note, or drops it."""
 
-    def __init__(self, letter: str) -> None:
-        self.letter = letter
+    def __init__(self, suffix: str) -> None:
+        self.suffix = suffix
 
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         if not isinstance(message, Delivery):
@@ -215,7 +215,7 @@ class Adding(Middleware):
         text = message.message.text
         if text.startswith("drop"):
             ctx.drop("unwanted")
-        return await next_fn(ctx, replace(message, message=Note(text + self.letter)))
+        return await next_fn(ctx, replace(message, message=Note(text + self.suffix)))
 
 
 @pytest.mark.parametrize("kind", [Recorder, Quick])
@@ -267,7 +267,7 @@ async def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: Wor
             try:
                 await timer
             except asyncio.CancelledError:
-                msg = "gave up"
+                msg = "interrupted"
                 raise OSError(msg) from None
 
     engine = LocalAgentEngine()
@@ -284,7 +284,8 @@ async def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: Wor
 
 async def test_a_callback_may_use_its_token(world: World) -> None:
     """The fault: the thread waits for ever for a lock that it holds."""
-    token, called = CancellationToken(), list[bool]()
+    token = CancellationToken()
+    called = list[bool]()
     token.add_callback(lambda: called.append(token.is_cancelled()))
     token.add_callback(lambda: token.add_callback(token.cancel))
     done = token.link_future(asyncio.get_running_loop().create_future())
@@ -330,7 +331,7 @@ def test_an_error_of_a_published_message_is_logged(
 
     run(world, body)
     if world.name == "live":  # in a simulation it is a finding
-        (record,) = (each for each in caplog.records if each.levelno == logging.ERROR)
+        (record,) = (record for record in caplog.records if record.levelno == logging.ERROR)
         assert "/virtual/one/k failed while handling Delivery(message=Fail" in record.getMessage()
 
 

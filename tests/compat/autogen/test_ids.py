@@ -83,12 +83,16 @@ def test_each_agent_whose_subscription_matches_receives_a_message_once(
         if "a" in type_:
             raise LookupError(type_)
 
-    found, failed = recipients(subscriptions, channel, check)
-    matching = [each for each in subscriptions if each.is_match(channel)]
-    assert failed.keys() == {each.id for each in matching if "a" in each.agent_type}
-    types = [each.agent_type for each in matching if "a" not in each.agent_type]
-    assert [agent.type for agent in found] == sorted(set(types), key=types.index)
-    assert {agent.key for agent in found} <= {channel.source}
+    agents, errors = recipients(subscriptions, channel, check)
+    matching = [subscription for subscription in subscriptions if subscription.is_match(channel)]
+    assert errors.keys() == {
+        subscription.id for subscription in matching if "a" in subscription.agent_type
+    }
+    types = [
+        subscription.agent_type for subscription in matching if "a" not in subscription.agent_type
+    ]
+    assert [agent.type for agent in agents] == sorted(set(types), key=types.index)
+    assert {agent.key for agent in agents} <= {channel.source}
 
 
 class Base(RoutedAgent):

@@ -246,7 +246,7 @@ def test_a_forgotten_start_is_logged_once(world: World, caplog: pytest.LogCaptur
         for seconds in (4, 4, 8):
             sends = [asyncio.create_task(engine.send_message(Note(), ONE)) for _ in range(3)]
             await asyncio.sleep(seconds)
-            assert len(caplog.records) == (seconds > 5)
+            assert len(caplog.records) == (1 if seconds > 5 else 0)
             if seconds == 4:
                 for send in sends:
                     send.cancel()
@@ -297,8 +297,8 @@ async def test_builders_of_each_kind_make_agents(world: World) -> None:
     await engine.register_agent_builder("other", other, expected_class=Counter)
     engine.start()
     await engine.register_agent_builder("default", lambda text="x": Recorder([text]))
-    for each in (slow, "old", "default"):
-        agent = await engine.get(each, "k")
+    for type_ in (slow, "old", "default"):
+        agent = await engine.get(type_, "k")
         assert await engine.send_message(Note("hey"), agent) == "HEY"
     await engine.register_agent_builder("none", cast("Any", lambda: None))
     for name, expected in (("other", "Counter"), ("none", "Agent")):
@@ -315,12 +315,13 @@ async def test_errors_of_published_messages_come_out_of_the_stop(
 ) -> None:
     engine = await engine_with([], "one", ignore_unhandled_exceptions=False)
     engine.start()
-    for error in (KeyError, ValueError)[: 1 + several]:
-        await engine.publish_message(Fail(error), DIRECT)
+    await engine.publish_message(Fail(KeyError), DIRECT)
+    if several:
+        await engine.publish_message(Fail(ValueError), DIRECT)
     with pytest.raises(ExceptionGroup if several else KeyError) as raised:
         await engine.stop_when_idle()
     if isinstance(raised.value, ExceptionGroup):
-        assert [type(each) for each in raised.value.exceptions] == [KeyError, ValueError]
+        assert [type(error) for error in raised.value.exceptions] == [KeyError, ValueError]
     engine.start()  # once is enough
     await engine.stop()
 
@@ -390,7 +391,8 @@ def test_an_agent_does_not_keep_the_context_variables_of_its_first_sender(world:
             return request.get()
 
     async def body(_: object) -> list[object]:
-        engine, seen = LocalAgentEngine(), list[object]()
+        engine = LocalAgentEngine()
+        seen = list[object]()
         await Witness.register(engine, "witness", lambda: Witness("a witness"))
         engine.start()
         for name in ("first", "second"):

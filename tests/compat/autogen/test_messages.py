@@ -110,7 +110,8 @@ async def test_messages_wait_for_the_start(world: World) -> None:
     sent = asyncio.create_task(engine.send_message(Note("sent"), ONE))
     await asyncio.sleep(1)
     await engine.publish_message(Note("published"), MessageChannel("one:", "default"))
-    assert (seen, engine.unprocessed_messages_count) == ([], 2)
+    assert seen == []
+    assert engine.unprocessed_messages_count == 2
     engine.start()
     assert await sent == "SENT"
     await engine.stop_when_idle()
@@ -193,7 +194,8 @@ async def test_subscriptions_come_and_go(world: World) -> None:
     seen: list[Any] = []
     engine = await engine_with(seen, "one")
     engine.start()
-    news, channel = TopicSubscription("news", "one"), MessageChannel("news", "k")
+    news = TopicSubscription("news", "one")
+    channel = MessageChannel("news", "k")
     await engine.subscribe(news)
     await engine.publish_message(Note("a"), channel)
     with pytest.raises(ValueError, match="the subscription 'news->one' already exists"):
@@ -224,8 +226,9 @@ def test_a_subscription_that_leads_to_nobody_is_left_out_and_logged_once(
         seen: list[Any] = []
         engine = await engine_with(seen, "one")
         engine.start()
-        for each in (Third(), TopicSubscription("news", "won"), TopicSubscription("news", "one")):
-            await engine.subscribe(each)
+        await engine.subscribe(Third())
+        await engine.subscribe(TopicSubscription("news", "won"))
+        await engine.subscribe(TopicSubscription("news", "one"))
         for source in ("a", "b", "long"):
             await engine.publish_message(Note(), MessageChannel("news", source))
         await engine.stop_when_idle()
@@ -242,7 +245,7 @@ def test_a_subscription_that_leads_to_nobody_is_left_out_and_logged_once(
     assert "'news->won' is ignored: LookupError" in first
     assert "no agents of type 'won' are registered; did you mean 'one'?" in first
     assert second == "the subscription 'third' is ignored: IndexError: string index out of range"
-    assert all("'third'" in each for each in others)  # once more after the change
+    assert all("'third'" in line for line in others)  # once more after the change
 
 
 async def test_what_cannot_exist_is_refused_where_it_is_used(world: World) -> None:

@@ -32,8 +32,8 @@ NEWS = MessageChannel("news", "k")
 
 
 def logged(caplog: pytest.LogCaptureFixture) -> list[dict[str, str | None]]:
-    records = (each for each in caplog.records if each.name == EVENT_LOGGER_NAME)
-    return [json.loads(each.getMessage()) for each in records]
+    records = (record for record in caplog.records if record.name == EVENT_LOGGER_NAME)
+    return [json.loads(record.getMessage()) for record in records]
 
 
 async def talk(kind: type[Quick], **options: Any) -> None:
@@ -52,7 +52,7 @@ def test_the_log_tells_of_each_message(world: World, caplog: pytest.LogCaptureFi
     run(world, lambda: talk(Recorder))
     assert isinstance(caplog.records[0].msg, MessageEvent)
     fields = ("kind", "delivery_stage", "payload", "sender", "receiver", "type")
-    assert [tuple(each[name] for name in fields) for each in logged(caplog)] == [
+    assert [tuple(record[name] for name in fields) for record in logged(caplog)] == [
         (f"MessageKind.{kind}", f"DeliveryStage.{stage}", payload, sender, receiver, "Message")
         for kind, stage, payload, sender, receiver in (
             ("DIRECT", "SEND", '{"text": "a"}', "two/k", "one/default"),
@@ -127,7 +127,7 @@ def test_a_class_has_one_serializer_for_the_log(
     caplog.set_level(logging.INFO, EVENT_LOGGER_NAME)
     run(world, body)
     told = logged(caplog)
-    assert [each["payload"] for each in told if each["kind"] == "MessageKind.DIRECT"] == [
+    assert [record["payload"] for record in told if record["kind"] == "MessageKind.DIRECT"] == [
         "l",
         "l",
         "Message could not be serialized",
@@ -150,7 +150,8 @@ def test_spans_follow_each_message(world: World, kind: type[Quick]) -> None:
         kind = attributes["messaging.message.type"]
         return span.name, span.kind, parent, attributes["messaging.operation"], kind
 
-    producer, consumer = SpanKind.PRODUCER, SpanKind.CONSUMER
+    producer = SpanKind.PRODUCER
+    consumer = SpanKind.CONSUMER
     assert sorted(map(told, spans), key=str) == sorted(
         [
             ("effactor create one.(default)-A", producer, None, "create", "Note"),

@@ -48,7 +48,8 @@ class Parcel:
 class Scale(RoutedAgent):
     def __init__(self) -> None:
         super().__init__(description="weighs")
-        assert AgentInstantiationContext.current_runtime() is self.runtime is self.engine
+        assert self.runtime is AgentInstantiationContext.current_runtime()
+        assert self.engine is self.runtime
         self.topics_seen: list[str] = []
 
     @message_handler(strict=False)
@@ -83,8 +84,8 @@ async def test_a_program_with_the_names_and_keywords_of_autogen_runs() -> None:
     await runtime.stop_when_idle()
     assert labels == [("oslo", f"scale: {weight}") for weight in range(4)]
     oslo = AgentId(type="scale", key="oslo")
-    found = assert_type(await runtime.try_get_underlying_agent_instance(oslo, type=Scale), Scale)
-    assert found.topics_seen == topics
+    agent = assert_type(await runtime.try_get_underlying_agent_instance(oslo, type=Scale), Scale)
+    assert agent.topics_seen == topics
     with pytest.raises(TypeError, match="scale/oslo must be a ClosureAgent, got"):
         await runtime.try_get_underlying_agent_instance(oslo, ClosureAgent)
     await runtime.close()
@@ -121,9 +122,9 @@ async def test_the_keywords_of_the_seed_mean_the_same() -> None:
         calls[0][0](topic="a", type="b", source="c")
     context: Any = MessageContext(None, None, False, CancellationToken(), "1")
     rest = {name: getattr(context, name) for name in ("sender", "is_rpc", "cancellation_token")}
-    made = type(context)(message_channel=channel, message_id="1", **rest)
-    assert made == replace(context, topic_id=channel)
-    assert made.message_channel.topic == "a"
+    respelled = type(context)(message_channel=channel, message_id="1", **rest)
+    assert respelled == replace(context, topic_id=channel)
+    assert respelled.message_channel.topic == "a"
 
     engine: Any = SingleThreadedAgentRuntime()
     scale: Any = Scale
@@ -166,7 +167,7 @@ async def test_unhandled_says_which_messages_a_handler_of_that_class_takes() -> 
 def test_process_next_returns_when_the_handlers_have_begun(builder: str, is_sent: bool) -> None:
     async def scenario() -> None:
         begun: list[str] = []
-        go_on = asyncio.Event()
+        may_end = asyncio.Event()
 
         @default_subscription
         class Quick(RoutedAgent):
@@ -179,7 +180,7 @@ def test_process_next_returns_when_the_handlers_have_begun(builder: str, is_sent
             @override
             async def take(self, message: str, ctx: MessageContext) -> None:
                 begun.append(self.type)
-                await go_on.wait()
+                await may_end.wait()
 
         async def slowly() -> Waiting:
             await asyncio.sleep(0.003)
@@ -198,8 +199,13 @@ def test_process_next_returns_when_the_handlers_have_begun(builder: str, is_sent
             else runtime.publish_message("a", DefaultTopicId())
         )
         await runtime.process_next()
-        assert sorted(begun) == ["quick"] * (not is_sent) + ["w"] * (builder != "failing")
-        go_on.set()
+        expected: list[str] = []
+        if not is_sent:
+            expected.append("quick")
+        if builder != "failing":
+            expected.append("w")
+        assert sorted(begun) == expected
+        may_end.set()
         runtime.start()
         await asyncio.gather(sending, return_exceptions=True)
         await runtime.stop_when_idle()

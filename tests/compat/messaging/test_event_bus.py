@@ -140,10 +140,9 @@ async def test_a_subscriber_may_unsubscribe_while_it_is_called() -> None:
         raise ValueError
 
     bus = a_bus(once, audit.hears)
-    assert [each.error_code is None for each in await bus.publish_and_wait("created", MESSAGE)] == [
-        False,
-        True,
-    ]
+    failed, heard = await bus.publish_and_wait("created", MESSAGE)
+    assert failed.error_code is not None
+    assert heard.error_code is None
     await bus.publish("created", MESSAGE)
     assert len(audit.heard) == 2
 

@@ -105,9 +105,11 @@ async def test_the_task_manager_works_behind_a_queue(world: World) -> None:
 
 
 async def test_the_usage_of_the_bus_and_of_an_agent_works(world: World) -> None:
-    audit, notification = Listener(), Listener()
+    audit = Listener()
+    notification = Listener()
     names = presupposed()
     await run_awaiting(PUBLISH, {**names, "audit_agent": audit, "notification_agent": notification})
-    assert audit.heard == notification.heard == ["New task"]
+    assert audit.heard == ["New task"]
+    assert notification.heard == ["New task"]
     names |= {"agent": await a_task_manager(), "message": AgentMessage("task_list")}
     assert (await run_awaiting(CALL, names))["response"].data == []

@@ -23,7 +23,8 @@ class Doubles(BaseAsyncAgent):
 
     def __init__(self) -> None:
         super().__init__("doubles")
-        self.now = self.most = 0
+        self.now = 0
+        self.most = 0
 
     async def handle_message(self, message: AgentMessage) -> AgentResponse:
         self.now += 1
@@ -55,7 +56,7 @@ async def test_responses_come_in_the_order_of_the_messages(world: World) -> None
 
 
 def test_the_first_failure_of_a_batch_leaves_nothing_running() -> None:
-    """In the guide the others go on, and nobody waits for them."""
+    """In the guide the others continue, and nobody waits for them."""
 
     async def body() -> None:
         agent = Doubles()
@@ -72,7 +73,8 @@ async def test_a_handler_that_takes_too_long_is_cancelled(world: World) -> None:
     agent = Doubles()
     (message,) = numbers(0)
     late = await handle_with_timeout(agent, message, 0.5)
-    assert (late.error_code, late.correlation_id) == ("TIMEOUT", message.id)
+    assert late.error_code == "TIMEOUT"
+    assert late.correlation_id == message.id
     assert late.error_message == "'double' did not end within 0.5 s"
     assert agent.now == 0
     assert (await handle_with_timeout(agent, message)).data == 0

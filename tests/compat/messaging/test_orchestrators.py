@@ -90,7 +90,8 @@ def test_a_message_goes_to_the_first_agent_that_knows_its_action(
         message = wait()
         assert await orchestrator.handle_message(message) == AgentResponse.ok("wait", message.id)
         found = await orchestrator.handle_message(AgentMessage("find", correlation_id="c"))
-        assert (found.error_code, found.correlation_id) == ("NOT_FOUND", "c")
+        assert found.error_code == "NOT_FOUND"
+        assert found.correlation_id == "c"
         unknown = await orchestrator.handle_message(AgentMessage("fly"))
         assert unknown.error_code == "UNKNOWN_ACTION"
         assert unknown.error_message == "no agent handles the action 'fly'"
@@ -235,7 +236,8 @@ async def test_if_an_agent_does_not_start_shutdown_ends_those_before_it() -> Non
         async def start(self) -> None:
             raise ValueError("no database")
 
-    first, orchestrator = Worker(), AsyncOrchestrator()
+    first = Worker()
+    orchestrator = AsyncOrchestrator()
     with pytest.raises(ValueError, match="no database"):
         await started(orchestrator, first, Broken())
     assert first.is_running

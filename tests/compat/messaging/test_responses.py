@@ -13,9 +13,11 @@ from effactor.compat.messaging import AgentError, AgentMessage, AgentResponse, N
 
 
 def test_a_message_names_itself_and_its_conversation() -> None:
-    first, second = AgentMessage("add"), AgentMessage("add", correlation_id="c")
+    first = AgentMessage("add")
+    second = AgentMessage("add", correlation_id="c")
     assert first.id != second.id
-    assert (first.correlation_id, second.correlation_id) == (first.id, "c")
+    assert first.correlation_id == first.id
+    assert second.correlation_id == "c"
     assert first.priority == Priority(0)
 
 
@@ -45,7 +47,9 @@ def test_they_survive_pickle(value: object) -> None:
 )
 def test_errors_have_a_text_and_survive_pickle(error: AgentError, text: str) -> None:
     copy = pickle.loads(pickle.dumps(error))
-    assert (type(copy), str(copy), str(error)) == (type(error), text, text)
+    assert type(copy) is type(error)
+    assert str(copy) == text
+    assert str(error) == text
 
 
 def test_a_bare_number_is_no_priority() -> None:
