@@ -22,11 +22,11 @@ from effactor.topics._topic import Key, Subscription, Topic
 M_co = TypeVar("M_co", covariant=True)
 
 MALFORMED: Final = Encoded("?", b"")
-"""Stands in a `Batch` for an entry at a server that is no message. It becomes a dead letter."""
+"""Represents in a `Batch` a server's entry that is not a message. It becomes a dead letter."""
 
 
 class Resent(NamedTuple):
-    """A dead letter that is in its partition again, with its first id. Other groups skip it."""
+    """A dead letter that was sent again, with its original id. Other groups skip it."""
 
     message: Any
     group: str
@@ -36,18 +36,18 @@ class Resent(NamedTuple):
 @final
 @dataclass(frozen=True, slots=True)
 class StoredDeadLetter:
-    """A message that a consumer group has given up, and that its broker keeps as a dead letter.
+    """A message that a consumer group could not handle, and that its broker keeps.
 
     Attributes:
         topic: Name of the topic, or of the `RedisMailbox`.
         partition: Number of the partition.
         group: Name of the group; "mailbox" for a mailbox.
         id: Id of the message, such as `orders/3/1207`.
-        reason: Why it was given up, in words.
+        reason: Why it is a dead letter, in words.
         key: Its key, or None.
         message: The message as it was received: `Encoded`, if it came from a server.
-        time: When it was given up, in UTC.
-        entry: What the broker finds it by.
+        time: When it became a dead letter, in UTC.
+        entry: The broker's own id of the dead letter.
     """
 
     topic: str
@@ -86,8 +86,10 @@ class Batch(NamedTuple):
 
     def id_of(self, number: int) -> str:
         """Return the id of a message, which is the same at each delivery: `orders/3/1207`."""
-        message = self.messages[number][0]
-        return message.id if type(message) is Resent else self.position_of(number)
+        message, _ = self.messages[number]
+        if type(message) is Resent:
+            return message.id
+        return self.position_of(number)
 
     def position_of(self, number: int) -> str:
         """Return the id of a message; for a dead letter that was sent again, a new, greater one."""
@@ -99,10 +101,18 @@ class Batch(NamedTuple):
 
     def headers_of(self, number: int) -> dict[str, Any]:
         """Return the headers of a message: those of its trace, and of other programs."""
-        message = self.messages[number][0]
-        message = message.message if type(message) is Resent else message
-        message = message.value if type(message) is Envelope else message
-        return dict(message.headers) if type(message) is Encoded else {}
+        message, _ = self.messages[number]
+        if type(message) is Resent:
+            message = message.message
+        if type(message) is Envelope:
+            message = message.value
+        if type(message) is Encoded:
+            return dict(message.headers)
+        return {}
+
+
+def _ignore_outcome(_is_stored: bool) -> None:  # noqa: FBT001 - the signature of `Output.done`
+    pass
 
 
 @final
@@ -116,7 +126,7 @@ class Output(NamedTuple):
     """
 
     publication: Any
-    done: Callable[[bool], object] = bool
+    done: Callable[[bool], object] = _ignore_outcome
 
 
 @final
@@ -228,7 +238,7 @@ class Member(Protocol):
         """Leave the group. Other members get the messages that were not acknowledged.
 
         Args:
-            is_tried: Whether a handler may have had the first of them. Only then a try counts.
+            is_tried: Whether a handler may have had the first of them. Only then it is an attempt.
         """
         ...
 
@@ -254,7 +264,7 @@ class MessageIterator(Protocol[M_co]):
 
 
 def _nothing() -> None:
-    """Do nothing: this broker has nothing to end."""
+    pass
 
 
 class Broker(ABC):
@@ -263,8 +273,9 @@ class Broker(ABC):
     capacity: int = maxsize
     """How many messages a partition keeps for its groups."""
 
+    # A system that passes context variables or a trace along with messages sets its carrier here.
+    # It is `Any` because its class belongs to the interpreters, which values do not import.
     carrier: Any = None  #: :meta private:
-    # That of a system which carries context variables or a trace. Its class is an interpreter's.
 
     @abstractmethod
     def publish(
@@ -375,7 +386,10 @@ class Broker(ABC):
 
     async def group(self, topic: str, name: str) -> Group | None:
         """Describe one consumer group of a topic; None if there is no such group."""
-        return next((each for each in await self.groups(topic) if each.name == name), None)
+        for group in await self.groups(topic):
+            if group.name == name:
+                return group
+        return None
 
     async def remove_group(self, topic: str, group: str) -> None:
         """Remove a consumer group, and delete the messages that no other group needs.
@@ -426,18 +440,24 @@ class Broker(ABC):
         raise NotImplementedError
 
 
-def wrong_partitions(topic: Topic[Any], known: int) -> ValueError:
+def wrong_partitions(topic: Topic[Any], partitions: int) -> ValueError:
     """Return the error for a topic that others use with another number of partitions."""
-    what = f"topic {topic.name!r} has {known} partitions, not {topic.partitions}"
-    return ValueError(f"{what}; use the same number everywhere")
+    return ValueError(
+        f"topic {topic.name!r} has {partitions} partitions, not {topic.partitions}; "
+        "use the same number everywhere"
+    )
 
 
-def no_partition(topic: Topic[Any], partition: int, known: int) -> ValueError:
+def no_partition(topic: Topic[Any], partition: int, partitions: int) -> ValueError:
     """Return the error for a partition that a topic does not have."""
-    return ValueError(f"topic {topic.name!r} has partitions 0 to {known - 1}, got {partition!r}")
+    return ValueError(
+        f"topic {topic.name!r} has partitions 0 to {partitions - 1}, got {partition!r}"
+    )
 
 
-def report_dropped(listeners: Iterable[Listener], topic: str, message: Any, capacity: int) -> None:
+def report_dropped(
+    listeners: Iterable[Listener], topic: str, message: object, capacity: int
+) -> None:
     """Tell listeners of a message that a full partition has dropped."""
     reason = f"the topic {topic} is full: its groups have not handled {capacity} messages"
     for listener in listeners:
@@ -452,6 +472,7 @@ def warn_of_no_agent(topic: str) -> None:
 
 def no_group(dead_letter: StoredDeadLetter) -> LookupError:
     """Return the error of `Broker.resend`."""
-    why = f"{dead_letter.topic} has no group {dead_letter.group!r}"
-    what = f"{dead_letter.id} cannot be sent again: {why}"
-    return LookupError(f"{what}; start a member of that group first, or drop the dead letter")
+    return LookupError(
+        f"{dead_letter.id} cannot be sent again: {dead_letter.topic} has no group "
+        f"{dead_letter.group!r}; start a member of that group first, or drop the dead letter"
+    )

@@ -133,18 +133,14 @@ class Codec:
             ValueError: If two have the same name.
         """
         forms: dict[str, _Form] = {}
-        for form in (form for each in types for form in _forms_of(each)):
-            other = forms.get(form.name, form)
-            if other.type != form.type:
-                both = f"{named(other.type)} and {named(form.type)} are both called {form.name!r}"
-                raise ValueError(
-                    f"Codec: {both}; set a name with codec.with_({named(form.type)}, name=...)"
-                )
-            if form.encode is not None or other.encode is None:  # declaring it again keeps them
-                forms[form.name] = form
+        renames: dict[str, type[Any]] = {}
+        for declared in types:
+            for form in _forms_of(declared):
+                _add_form(forms, form)
+            if isinstance(declared, Codec):
+                renames.update(declared._renames)  # noqa: SLF001
         object.__setattr__(self, "_forms", tuple(forms.values()))
-        renames = [pair for each in types if isinstance(each, Codec) for pair in each._renames]  # noqa: SLF001
-        object.__setattr__(self, "_renames", tuple(dict(renames).items()))
+        object.__setattr__(self, "_renames", tuple(renames.items()))
 
     def with_(
         self,
@@ -225,7 +221,7 @@ class Codec:
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
         writers, read = self._formats[form.name]
-        first_reason = ""  # that of msgspec, whose texts say the most
+        first_reason = ""  # the first writer is msgspec's, whose errors have the most detail
         cause: Exception | None = None
         for write in writers:
             try:
@@ -233,11 +229,13 @@ class Codec:
                 reason = why_changed(message, read(data))
                 if not reason:
                     return Encoded(form.name, data)
-            except (MemoryError, Unencodable):  # the second is of the value in an envelope
+            except (MemoryError, Unencodable):  # `Unencodable` is about the value in an envelope
                 raise
             except Exception as error:
-                # The last writer says where it has failed; with msgspec's, the part is searched.
-                reason = why_not(message, error, None if write is writers[-1] else write)
+                if write is writers[-1]:
+                    reason = why_not(message, error, None)  # its error names the failing part
+                else:
+                    reason = why_not(message, error, write)
                 cause = cause or error
             first_reason = first_reason or reason
         raise Unencodable(message, first_reason + self._hint) from cause
@@ -255,16 +253,18 @@ class Codec:
         Raises:
             Undecodable: If the message is not valid.
         """
-        found = self._formats.get(encoded.type_name) or self._former_format(encoded.type_name)
-        if found is None:
+        name = encoded.type_name
+        json_format = self._formats.get(name) or self._former_format(name)
+        if json_format is None:
             names = quoted([form.name for form in self._forms])
-            raise Undecodable(*encoded[:2], f"the codec has no type with this name, only {names}")
+            reason = f"the codec has no type with this name, only {names}"
+            raise Undecodable(name, encoded.data, reason)
         try:
-            return found.read(encoded.data)
+            return json_format.read(encoded.data)
         except MemoryError:  # no fault of the message
             raise
         except Exception as error:
-            raise Undecodable(*encoded[:2], error_text(error)) from error
+            raise Undecodable(name, encoded.data, error_text(error)) from error
 
     def named_as(self, encoded: Encoded, cls: type[Any]) -> Encoded:
         """Give a message the name of a class, unless it names a subclass or is an envelope.
@@ -294,7 +294,7 @@ class Codec:
 
     @cached_property
     def _formats(self) -> dict[str, JsonFormat]:
-        _msgspec()  # says what to install
+        imported("Codec", "msgspec", "msgspec", "topics")  # its error says what to install
         from effactor.topics._json.formats import Formats
 
         formats = Formats(self.conversions, dict(self._renames))
@@ -304,11 +304,15 @@ class Codec:
     @cached_property
     def _moved(self) -> dict[str, JsonFormat]:
         """The formats by the names without their modules, where only one type has such a name."""
-        forms = [(form.name.partition(":")[2], form) for form in self._forms if ":" in form.name]
+        forms_by_short_name: dict[str, list[_Form]] = {}
+        for form in self._forms:
+            _, colon, short_name = form.name.partition(":")
+            if colon:
+                forms_by_short_name.setdefault(short_name, []).append(form)
         return {
-            short: self._formats[form.name]
-            for short, form in forms
-            if all(other.type == form.type for its, other in forms if its == short)
+            short_name: self._formats[forms[-1].name]
+            for short_name, forms in forms_by_short_name.items()
+            if all(form.type == forms[-1].type for form in forms)
         }
 
     @cached_property
@@ -336,21 +340,26 @@ class Codec:
         cls = self._renamed(name)
         if cls is not None:
             return self._formats[self._forms_by_class[cls].name]
-        return self._moved.get(name.partition(":")[2])
+        _, _, short_name = name.partition(":")
+        return self._moved.get(short_name)
 
     def _form_of_base(self, cls: Any) -> _Form | None:
         """Find the base class as which an undeclared class is sent: `Path` for `PosixPath`."""
         forms = self._forms_by_class
         if declared_fields(cls) is not None or issubclass(cls, (Enum, list, tuple, dict)):
-            return None  # it would lose its class, and still be equal
-        return next((forms[base] for base in cls.__mro__[:-1] if base in forms), None)
+            # It would arrive as its base class, and the check for equality might not notice that.
+            return None
+        for base in cls.__mro__:
+            if base in forms and base is not object:
+                return forms[base]
+        return None
 
     def _lacks(self, form: _Form) -> bool:
         """Tell whether a form of another codec adds something, and contradicts nothing."""
-        if any(own.name == form.name and own.type != form.type for own in self._forms):
+        if any(other.name == form.name and other.type != form.type for other in self._forms):
             return False
         if form.encode is None:
-            return all(own.cls is not form.cls for own in self._forms)
+            return all(other.cls is not form.cls for other in self._forms)
         return form.cls not in self.conversions
 
     @override
@@ -362,8 +371,21 @@ class Codec:
         return f"Codec({', '.join(form.name for form in self._forms)})"
 
 
+def _add_form(forms: dict[str, _Form], form: _Form) -> None:
+    """Add a form under its name, unless another type has that name."""
+    earlier = forms.get(form.name, form)
+    if earlier.type != form.type:
+        raise ValueError(
+            f"Codec: {named(earlier.type)} and {named(form.type)} are both called {form.name!r}; "
+            f"set a name with codec.with_({named(form.type)}, name=...)"
+        )
+    # A type that is declared again without functions keeps the functions that it has.
+    if form.encode is not None or earlier.encode is None:
+        forms[form.name] = form
+
+
 def _forms_of(given: Any) -> Iterator[_Form]:
-    """Yield how the messages travel of a type, or of each in a union."""
+    """Yield the form of a type, or those of all types of a union or a codec."""
     if isinstance(given, _Form):
         yield given
         return
@@ -373,8 +395,8 @@ def _forms_of(given: Any) -> Iterator[_Form]:
     given = NoneType if given is None else unaliased(given)
     cls: Any = typing.get_origin(given) or given
     if cls in (typing.Union, UnionType):
-        for each in typing.get_args(given):
-            yield from _forms_of(each)
+        for member in typing.get_args(given):
+            yield from _forms_of(member)
     elif isinstance(cls, type):
         module = "" if cls.__module__ == "builtins" else f"{module_of(cls)}:"
         yield _Form(given, f"{module}{cls.__qualname__}")
@@ -384,12 +406,7 @@ def _forms_of(given: Any) -> Iterator[_Form]:
         )
 
 
-_KNOWN: Final = (
-    *(str, bytes, int, float, bool, NoneType, list, dict, tuple),  # no sets: see `Codec.decode`
-    *(datetime, date, time, timedelta, UUID, Decimal),
-)
-_UNDECLARED: Final = tuple(form for each in _KNOWN for form in _forms_of(each))
-
-
-def _msgspec() -> Any:
-    return imported("Codec", "msgspec", "msgspec", "topics")
+# Every codec supports these. Sets are left out because they can be slow: see `Codec.decode`.
+_BUILT_IN: Final = (str, bytes, int, float, bool, NoneType, list, dict, tuple)
+_STANDARD: Final = (datetime, date, time, timedelta, UUID, Decimal)
+_UNDECLARED: Final = tuple(form for cls in _BUILT_IN + _STANDARD for form in _forms_of(cls))

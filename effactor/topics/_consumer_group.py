@@ -9,6 +9,7 @@ time, so messages with the same key stay in order.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import ceil
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
 
 from effactor.programs._typevars import M
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-MOST: Final = 100
+MAX_BATCH_SIZE: Final = 100
 """The maximum number of messages in a batch."""
 
 
@@ -40,13 +41,13 @@ class Assigned(NamedTuple):
 
 
 @dataclass(eq=False, slots=True, kw_only=True)
-class _Partition(Generic[M]):
+class _PartitionState(Generic[M]):
     """What a group knows of a partition."""
 
     holder: M | None = None
     is_busy: bool = False  # whether the holder handles messages from `next` on
     lease: int = 0
-    # Since when it is free and has messages, and members have left it to others.
+    # Since when it is free and has messages, but only members with a full share have asked for it.
     left_since: float | None = None
     next: int  # offset of the first message that is not acknowledged
     seen: int  # offset of the first message that no member has had
@@ -57,6 +58,12 @@ class _Partition(Generic[M]):
     def is_free(self, now: float) -> bool:
         """Whether any member may take the partition: it has no holder, or the lease has ended."""
         return self.holder is None or self.until <= now
+
+    def take_up_to(self, end: int, until: float) -> None:
+        """Record that the holder has the messages before *end*, and extend its lease."""
+        self.taken = end
+        self.seen = max(self.seen, end)
+        self.until = until
 
 
 @final
@@ -69,7 +76,7 @@ class ConsumerGroup(Generic[M]):
     def __init__(self, first: Sequence[int]) -> None:
         """Begin with the message of this offset in each partition."""
         self.members: Final[dict[M, float]] = {}  # with the seconds of their leases
-        self._partitions = [_Partition[M](next=at, seen=at, taken=at) for at in first]
+        self._partitions = [_PartitionState[M](next=at, seen=at, taken=at) for at in first]
         self._turn = 0  # where the search for a message begins, so that no partition starves
 
     def join(self, member: M, lease: float) -> None:
@@ -81,16 +88,23 @@ class ConsumerGroup(Generic[M]):
         self.members.pop(member, None)
         for partition in self._partitions:
             if partition.holder == member:
-                partition.attempts -= partition.is_busy and partition.attempts > 0 and not is_tried
-                partition.holder, partition.is_busy = None, False
+                if partition.is_busy and partition.attempts > 0 and not is_tried:
+                    partition.attempts -= 1  # `take` has counted an attempt that did not happen
+                partition.holder = None
+                partition.is_busy = False
 
     @property
     def share(self) -> int:
         """How many partitions a member may hold."""
-        return -(-len(self._partitions) // max(1, len(self.members)))
+        return ceil(len(self._partitions) / max(1, len(self.members)))
 
     def _held(self, member: M, now: float) -> int:
-        return sum(p.holder == member and p.until > now for p in self._partitions)
+        """Count the partitions for which a member has a lease that has not ended."""
+        return sum(
+            1
+            for partition in self._partitions
+            if partition.holder == member and partition.until > now
+        )
 
     def take(
         self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False
@@ -106,34 +120,40 @@ class ConsumerGroup(Generic[M]):
             partition = partitions[number]
             if partition.next >= ends[number]:
                 continue
-            lease = self.members[member]
-            if partition.holder == member and partition.is_busy and ahead:
-                first, end = partition.taken, min(ends[number], partition.taken + MOST)
+            until = now + self.members[member]
+            if ahead and partition.is_busy and partition.holder == member:
+                first = partition.taken
+                end = min(ends[number], first + MAX_BATCH_SIZE)
                 if first < end:
-                    partition.taken, partition.until = end, now + lease
-                    partition.seen = max(partition.seen, end)
+                    partition.take_up_to(end, until)
                     return Assigned(number, first, end, 0, partition.lease)
-                continue
-            if partition.is_free(now):
-                if self._held(member, now) >= self.share:
-                    since = partition.left_since = partition.left_since or now
-                    if now < since + lease:
-                        continue
-            elif partition.holder != member or partition.is_busy:
-                continue
-            self._turn = number + 1
-            partition.holder, partition.is_busy, partition.left_since = member, True, None
-            partition.until = now + lease
-            partition.lease += 1
-            partition.attempts += 1
-            first, attempts = partition.next, partition.attempts - 1
-            # What a member has left comes one by one: a message that takes too long, or stops who
-            # handles it, does so alone then, and its own attempts are counted.
-            most = 1 if first < partition.seen else MOST
-            end = partition.taken = min(ends[number], first + most)
-            partition.seen = max(partition.seen, end)
-            return Assigned(number, first, end, attempts, partition.lease)
+            elif self._may_take(member, partition, now):
+                self._turn = number + 1
+                first = partition.next
+                earlier_attempts = partition.attempts
+                # Messages that a member has had before are delivered one at a time. So one that
+                # takes too long or stops its handler fails alone, and its attempts are counted.
+                size = 1 if first < partition.seen else MAX_BATCH_SIZE
+                end = min(ends[number], first + size)
+                partition.holder = member
+                partition.is_busy = True
+                partition.left_since = None
+                partition.lease += 1
+                partition.attempts += 1
+                partition.take_up_to(end, until)
+                return Assigned(number, first, end, earlier_attempts, partition.lease)
         return None
+
+    def _may_take(self, member: M, partition: _PartitionState[M], now: float) -> bool:
+        """Return whether a member may begin a new lease of a partition."""
+        if not partition.is_free(now):
+            return partition.holder == member and not partition.is_busy
+        if self._held(member, now) < self.share:
+            return True
+        # The member has its share, so it leaves the partition to others for the time of one lease.
+        if partition.left_since is None:
+            partition.left_since = now
+        return now >= partition.left_since + self.members[member]
 
     def acknowledge(
         self, member: M, assigned: Assigned, end: int, now: float, *, releases: bool = False
@@ -143,22 +163,23 @@ class ConsumerGroup(Generic[M]):
         With *releases*, it gives the partition back, unless it has taken later messages ahead.
 
         Returns:
-            Whether it may go on with the others. It must not if another lease of the partition has
-            started, because then this call has no effect, or if the partition goes to a new member.
+            Whether it may continue with the others. It must not if the partition goes to a new
+            member, or if another lease of the partition has started; then this call has no effect.
         """
         partition = self._partitions[assigned.partition]
         if partition.lease != assigned.lease or not partition.is_busy:
             return False
         if end > partition.next:
-            partition.next, partition.attempts = end, 0
+            partition.next = end
+            partition.attempts = 0
         partition.until = now + self.members[member]
-        # Members have joined since it took them.
+        # Its share is smaller if other members have joined since it took its partitions.
         has_too_many = len(self.members) > 1 and self._held(member, now) > self.share
         if has_too_many or (releases and assigned.end == partition.taken):
             partition.holder = None
         partition.is_busy = partition.holder is not None and partition.next < partition.taken
-        if partition.is_busy:
-            partition.attempts = partition.attempts or 1  # this member has the next one
+        if partition.is_busy and partition.attempts == 0:
+            partition.attempts = 1  # this member already has the next message
         return partition.is_busy and end < assigned.end
 
     def count_attempt(self, number: int) -> None:
@@ -178,7 +199,8 @@ class ConsumerGroup(Generic[M]):
         """Learn that a partition has lost its messages before *offset*."""
         partition = self._partitions[number]
         if partition.next < offset:
-            partition.next, partition.attempts = offset, 0
+            partition.next = offset
+            partition.attempts = 0
 
     def acknowledged(self, partition: int) -> int:
         """Return the offset of the first message of a partition that is not acknowledged."""
@@ -186,7 +208,9 @@ class ConsumerGroup(Generic[M]):
 
     def behind(self, ends: Sequence[int]) -> tuple[int, ...]:
         """Return how many messages of each partition are not acknowledged."""
-        return tuple(end - each.next for each, end in zip(self._partitions, ends, strict=True))
+        return tuple(
+            end - partition.next for partition, end in zip(self._partitions, ends, strict=True)
+        )
 
     def holds(self, member: M, number: int, lease: int) -> bool:
         """Return whether a member still has messages under a lease."""

@@ -58,16 +58,20 @@ class Subscribe(Operation[None]):
     @override
     def describe(self) -> str:
         who = "" if self.ref is None else f"{self.ref.path} "
-        verb = "unsubscribe" if self.ends else "subscribe"
         topics = self.subscription.topics
         what = topics.name if isinstance(topics, Topic) else quoted(topics)
-        return f"{verb} {who}{'from' if self.ends else 'to'} {what}"
+        if self.ends:
+            return f"unsubscribe {who}from {what}"
+        return f"subscribe {who}to {what}"
 
 
 def a_topic(where: str, given: Topic[M]) -> Topic[M]:
     """Return the argument if it is a topic."""
-    hint = f"; write topic({given!r}, MessageType)" if isinstance(given, str) else ""  # pyright: ignore[reportUnnecessaryIsInstance]
-    hint = "; for the topic of an App, call its send(value=...)" if hasattr(given, "app") else hint
+    hint = ""
+    if hasattr(given, "app"):  # the class of a stream agent's topic cannot be imported here
+        hint = "; for the topic of an App, call its send(value=...)"
+    elif isinstance(given, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+        hint = f"; write topic({given!r}, MessageType)"
     check_type(where, "topic", given, Topic, "a Topic", hint)
     return given
 
@@ -91,7 +95,8 @@ def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Prog
         TypeError: If *topic* is not a topic, the message none of it, or *key* is not a string or
             integer.
     """
-    return Publish(topic, message, a_topic("free_publish", topic).key_of(message, key))
+    a_topic("free_publish", topic)
+    return Publish(topic, message, topic.key_of(message, key))
 
 
 def free_publish_gather(
@@ -113,7 +118,8 @@ def free_publish_gather(
     Raises:
         ValueError: If *timeout* is negative or NaN.
     """
-    a_topic("free_publish_gather", topic).key_of(message)
+    a_topic("free_publish_gather", topic)
+    topic.key_of(message)  # raises if the message does not fit the topic
     waiting_time("free_publish_gather", timeout)
 
     def ask_all(refs: tuple[ActorRef[Any], ...]) -> Program[list[Exit[Any, AskFailed]], Never]:

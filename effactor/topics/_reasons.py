@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from effactor._fields import fields, hidden_names_of
 from effactor._quoting import class_of, error_text, one_line, quoted
@@ -13,25 +13,46 @@ from effactor.traces._canonical import canonical
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_DEEPEST: Final = 50
+_MAX_DEPTH: Final = 50
 _STEP: Final = re.compile(r"\.(\w+)|\[(\d+)\]")
+
+Path: TypeAlias = list[object]
+"""The way to a part of a message: names of fields, indexes of lists, and keys of dicts."""
+
+
+class _Located(NamedTuple):
+    """A part of a message, as text."""
+
+    location: str  # such as `lines[0].price`; "" for the whole message
+    value: str
 
 
 def why_not(message: object, error: Exception, encode: Callable[[Any], object] | None) -> str:
     """Return why a message cannot be encoded or decoded. *encode* finds the part that fails."""
     text = error_text(error)
     # When msgspec decodes, it says where: "Expected `float`, got `str` - at `$.lines[0].price`".
-    where = text.partition(" - at `")[2].partition("[...]")[0]
-    path: list[Any] = [name or int(index) for name, index in _STEP.findall(where)]
+    _, _, where = text.partition(" - at `")
+    where, _, _ = where.partition("[...]")  # which stands for an unknown key of a dict
+    path: Path = [name or int(index) for name, index in _STEP.findall(where)]
+    if encode is not None and not where and not isinstance(error, RecursionError):
+        path = _path_to_failure(message, encode)
+    part = _locate(message, path)
+    if not part.location:
+        return text
+    return f"{part.location} is {part.value}: {text}"
+
+
+def _path_to_failure(message: object, encode: Callable[[Any], object]) -> Path:
+    """Return the path to the innermost part of a message that cannot be encoded."""
+    path: Path = []
     part = message
-    while encode and not where and len(path) < _DEEPEST and not isinstance(error, RecursionError):
-        failing = [step for step, inner in _parts(part).items() if _fails(encode, inner)]
+    while len(path) < _MAX_DEPTH:
+        failing = [(step, inner) for step, inner in _parts(part).items() if _fails(encode, inner)]
         if not failing:
             break
-        path.append(failing[0])
-        part = _parts(part)[failing[0]]
-    place, value = _found(message, path)
-    return f"{place} is {value}: {text}" if place else text
+        step, part = failing[0]
+        path.append(step)
+    return path
 
 
 def why_changed(message: object, arrived: object) -> str:
@@ -39,11 +60,12 @@ def why_changed(message: object, arrived: object) -> str:
     path = _change(message, arrived)
     if path is None:
         return ""
-    place, value = _found(message, path)
-    return f"{place or 'it'} is {value}, and would arrive as {_found(arrived, path)[1]}"
+    sent = _locate(message, path)
+    received = _locate(arrived, path)
+    return f"{sent.location or 'it'} is {sent.value}, and would arrive as {received.value}"
 
 
-def _fails(function: Callable[[Any], object], value: Any) -> bool:
+def _fails(function: Callable[[Any], object], value: object) -> bool:
     try:
         function(value)
     except Exception:
@@ -51,20 +73,20 @@ def _fails(function: Callable[[Any], object], value: Any) -> bool:
     return False
 
 
-def _parts(value: Any) -> dict[Any, Any]:
+def _parts(value: Any) -> dict[object, object]:
     """Return the fields of an object, or the items of a container."""
-    found = fields(value)
-    if found is not None:
-        return dict(found)
+    named_values = fields(value)
+    if named_values is not None:
+        return dict(named_values)
     cls = class_of(value)
     if issubclass(cls, list | tuple):
-        items: list[Any] = list(value)
+        items: list[object] = list(value)
         return dict(enumerate(items))
     return dict(value) if issubclass(cls, dict) else {}
 
 
-def _change(one: Any, other: Any) -> list[Any] | None:
-    """Return the way to the first part that is not equal; None if all are."""
+def _change(one: object, other: object) -> Path | None:
+    """Return the path to the first part that is not equal; None if all are."""
     if _is_equal(one, other):
         return None
     if isinstance(one, datetime) and isinstance(other, datetime):
@@ -74,7 +96,7 @@ def _change(one: Any, other: Any) -> list[Any] | None:
     others = _parts(other)
     if type(one) is not type(other) or parts.keys() != others.keys():
         return []
-    # Equal text have NaN and NaN, and objects whose class does not say when they are equal.
+    # The texts are compared because `==` is false for two NaNs, and for objects without `__eq__`.
     if not parts and canonical(one) != canonical(other):
         return []
     for step, part in parts.items():
@@ -84,16 +106,16 @@ def _change(one: Any, other: Any) -> list[Any] | None:
     return None
 
 
-def _is_equal(one: Any, other: Any) -> bool:
+def _is_equal(one: object, other: object) -> bool:
     try:
         return bool(one == other)
     except Exception:  # such as arrays, whose parts are compared one by one
         return False
 
 
-def _found(message: object, path: list[Any]) -> tuple[str, str]:
+def _locate(message: object, path: Path) -> _Located:
     """Write where a part of a message is, and the part, unless its class hides it."""
-    place = ""
+    location = ""
     part = message
     is_hidden = False
     for step in path:
@@ -101,10 +123,11 @@ def _found(message: object, path: list[Any]) -> tuple[str, str]:
         if step not in parts:  # a field that has another name in JSON
             break
         if fields(part) is None:
-            place += f"[{quoted(step, 50)}]"
+            location += f"[{quoted(step, 50)}]"
         else:
-            is_hidden |= step in hidden_names_of(class_of(part))
-            place += f".{step}"
+            if step in hidden_names_of(class_of(part)):
+                is_hidden = True
+            location += f".{step}"
         part = parts[step]
     value = f"<{type(part).__name__}>" if is_hidden else quoted(part)
-    return one_line(place.removeprefix("."), 200), value
+    return _Located(one_line(location.removeprefix("."), 200), value)

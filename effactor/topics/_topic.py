@@ -59,7 +59,7 @@ class Topic(Generic[Published]):
     external: bool = field(default=False, repr=False)
     # In this class, `type` is the field above.
     classes: tuple[builtins.type[Any], ...] = field(init=False, repr=False, compare=False)
-    # `object` if it has several classes.
+    # The class of its messages; `object` if it has several.
     _only: builtins.type[Any] = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -72,8 +72,9 @@ class Topic(Generic[Published]):
         where = f"topic {self.name!r}"
         classes = tuple(message_types(where, self.type))
         object.__setattr__(self, "classes", classes)
-        own = [each for each in classes if each not in (Envelope, NoneType)]
-        object.__setattr__(self, "_only", own[0] if len(own) == 1 else object)
+        value_classes = [cls for cls in classes if cls not in (Envelope, NoneType)]
+        only = value_classes[0] if len(value_classes) == 1 else object
+        object.__setattr__(self, "_only", only)
         check_callable(where, "key", self.key, "a function of a message", optional=True)
         count(where, "partitions", self.partitions)
         check_type(where, "codec", self.codec, Codec, "a Codec")
@@ -116,15 +117,15 @@ class Topic(Generic[Published]):
             )
         return key
 
-    def encode(self, message: Any) -> Encoded:
+    def encode(self, message: object) -> Encoded:
         """Encode a message for other programs. Those of a topic of text or bytes stay as they are.
 
         Raises:
             Unencodable: If this is impossible.
         """
-        if type(message) is self._only is bytes:
+        if self._only is bytes and type(message) is bytes:
             return Encoded("", message)
-        if type(message) is self._only is str:
+        if self._only is str and type(message) is str:
             try:
                 return Encoded("", message.encode())
             except UnicodeEncodeError as error:
@@ -139,9 +140,11 @@ class Topic(Generic[Published]):
             Undecodable: If it is not valid, or no message of this topic.
         """
         name, data, _ = encoded
-        if not name and self._only in (str, bytes):
+        if not name and self._only is bytes:
+            return data
+        if not name and self._only is str:
             try:
-                return data.decode() if self._only is str else data
+                return data.decode()
             except UnicodeError as error:
                 raise UndecodableError(name, data, str(error)) from error
         if self.external or not name:
@@ -159,7 +162,8 @@ class Topic(Generic[Published]):
             key: The key.
             partitions: How many the topic has at the broker; None for as many as it declares.
         """
-        return crc32(str(key).encode("utf-8", "surrogatepass")) % (partitions or self.partitions)
+        key_hash = crc32(str(key).encode("utf-8", "surrogatepass"))
+        return key_hash % (partitions or self.partitions)
 
 
 @overload
@@ -270,7 +274,7 @@ class Subscription(Generic[M]):
             ignore it (`"skip"`), or end the subscription (`"stop"`).
         pause: The pauses between the attempts in a group. The schedule gets the exceptions of the
             handler; if it ends, the message is a dead letter at once. By default, a pause doubles
-            from 0.1 to 10 seconds, so that the last try is 83 seconds after the first.
+            from 0.1 to 10 seconds, so that the last attempt is 83 seconds after the first.
     """
 
     topics: Topic[M] | Prefix | Callable[[str], bool]
@@ -311,14 +315,17 @@ class Subscription(Generic[M]):
 
     def matches(self, name: str) -> bool:
         """Return whether the subscription includes the topic with this name."""
-        topics = self.topics
-        return topics.name == name if isinstance(topics, Topic) else bool(topics(name))
+        if isinstance(self.topics, Topic):
+            return self.topics.name == name
+        return bool(self.topics(name))
 
     def describe(self) -> str:
         """Describe the topics and the group, for texts."""
         topics = self.topics
-        named = topics.name if isinstance(topics, Topic) else quoted(topics)
-        return named if self.group is None else f"{named} as {self.group}"
+        text = topics.name if isinstance(topics, Topic) else quoted(topics)
+        if self.group is not None:
+            text += f" as {self.group}"
+        return text
 
 
 def subscription_of(where: str, wanted: Topic[M] | Subscription[M]) -> Subscription[M]:
@@ -345,9 +352,9 @@ def route(
         The subscribers, each once, in the order of their first matching subscription. The sender is
         included only if its subscription has `own=True`.
     """
-    found = (
+    receivers = (
         subscriber
         for subscription, subscriber in subscriptions
         if (subscription.own or subscriber != sender) and subscription.matches(name)
     )
-    return tuple(dict.fromkeys(found))
+    return tuple(dict.fromkeys(receivers))

@@ -127,7 +127,8 @@ def test_a_message_arrives_as_it_was(message: object) -> None:
     encoded = CODEC.encode(message)
     msgspec.json.decode(encoded.data)  # people can read it
     arrived = pickle.loads(pickle.dumps(CODEC)).decode(encoded)
-    assert (type(arrived), arrived) == (type(message), message)
+    assert type(arrived) is type(message)
+    assert arrived == message
 
 
 LEAVES: dict[Any, st.SearchStrategy[Any]] = {
@@ -309,7 +310,8 @@ def test_a_ref_that_has_a_meaning_only_in_its_system_is_refused() -> None:
 
 
 def test_a_type_can_be_renamed_while_old_messages_are_on_their_way() -> None:
-    old, new = Codec(Price), Codec(Price).with_(Price, name="price.v1")
+    old = Codec(Price)
+    new = Codec(Price).with_(Price, name="price.v1")
     assert new.encode(Price("A")).type_name == "price.v1"
     assert new.decode(old.encode(Price("A"))) == Price("A")
 
@@ -345,7 +347,9 @@ class Link:
 
 
 def test_a_message_of_any_depth_arrives_or_is_refused() -> None:
-    codec, chain, refused = Codec(Link), Link(), 0
+    codec = Codec(Link)
+    chain = Link()
+    refused = 0
     for depth in range(1_000):
         chain = Link(chain)
         if depth >= 900:  # where Python's limit is near

@@ -62,15 +62,16 @@ class Members(RuleBasedStateMachine):
     @rule(number=numbers, count=numbers)
     def handle(self, number: int, count: int) -> None:
         member, assigned, before = self.taken.pop(number % len(self.taken))
-        partition, end = assigned.partition, min(before + count, assigned.end)
+        partition = assigned.partition
+        end = min(before + count, assigned.end)
         # In order, whoever handles them: nobody is ahead of all that was handled before.
         assert before <= self.handled[partition]
         self.handled[partition] = max(self.handled[partition], end)
         old = self.group.acknowledged(partition)
-        goes_on = self.group.acknowledge(member, assigned, end, self.now)
+        continues = self.group.acknowledge(member, assigned, end, self.now)
         has_lease = self.leases[partition] == assigned.lease
         assert self.group.acknowledged(partition) in ({old, end} if has_lease else {old})
-        if goes_on:
+        if continues:
             assert has_lease
             assert end < assigned.end
             self.taken.append((member, assigned, end))
@@ -126,7 +127,8 @@ def test_a_member_may_take_messages_ahead_of_what_it_acknowledges() -> None:
     first = group.take(0, [2], 0.0)
     assert group.take(0, [3], 0.0) is None
     second = group.take(0, [3], LEASE, ahead=True)  # it was late, but nobody else has come
-    assert (second.first, second.end) == (2, 3)
+    assert second.first == 2
+    assert second.end == 3
     assert group.take(1, [3], LEASE) is None
     assert not group.acknowledge(0, first, 2, LEASE)
     assert group.take(0, [3], LEASE) is None
@@ -149,7 +151,9 @@ def test_who_wakes_after_its_lease_acknowledges_nothing() -> None:
     assert group.take(1, ends, LEASE - 1) is None
     assert group.next_change(ends, LEASE - 1) == LEASE
     second = group.take(1, ends, LEASE)
-    assert (first.first, second.first, second.attempts) == (0, 0, 1)
+    assert first.first == 0
+    assert second.first == 0
+    assert second.attempts == 1
     assert not group.acknowledge(0, first, 5, LEASE)
     assert group.acknowledged(0) == 0
     group.acknowledge(1, second, 1, LEASE)
@@ -180,6 +184,16 @@ def test_the_next_change_is_in_the_future_whatever_leases_members_have() -> None
     group.take(2, ends, 0.0)
     assert group.take(2, ends, 0.0) is None
     assert [group.next_change(ends, now) for now in (0.0, LEASE)] == [LEASE, 5 * LEASE]
+
+
+@pytest.mark.parametrize("start", [0.0, 100.0])
+def test_a_member_takes_more_than_its_share_after_the_time_of_one_lease(start: float) -> None:
+    group, ends = group_of(2, 2)
+    first = group.take(0, ends, start)
+    assert group.take(0, ends, start) is None
+    assert group.acknowledge(0, first, 1, start + LEASE / 2)
+    assert group.take(0, ends, start + LEASE / 2) is None
+    assert group.take(0, ends, start + LEASE) is not None
 
 
 def test_what_a_member_has_left_comes_one_by_one() -> None:

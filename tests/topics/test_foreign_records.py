@@ -51,11 +51,14 @@ def test_a_record_that_does_not_fit_its_topic_is_undecodable(kind: Any, data: by
 
 def test_the_offsets_of_a_batch_may_have_gaps() -> None:
     batch = Batch("prices", 0, 0, [(1, None), (2, None)], 0, 1, ids=[3, 7])
-    assert (batch.offset_of(1), batch.id_of(1)) == (7, "prices/0/7")
+    assert batch.offset_of(1) == 7
+    assert batch.id_of(1) == "prices/0/7"
 
 
 async def test_actors_and_agents_see_the_headers_of_a_record(world: World) -> None:
-    broker, prices, seen = MemoryBroker(), topic("prices", Price), list[tuple[str, str]]()
+    broker = MemoryBroker()
+    prices = topic("prices", Price)
+    seen = list[tuple[str, str]]()
     app = App("shop", broker=broker)
 
     class Reader(Actor[Price]):

@@ -18,7 +18,8 @@ numbers = topic("numbers", int)
 
 def two_lanes(broker: MemoryBroker, published: int) -> tuple[Member, Member]:
     lanes = Lanes(broker, Subscription(numbers, "readers"))
-    first, second = lanes.join(lambda: None), lanes.join(lambda: None)
+    first = lanes.join(lambda: None)
+    second = lanes.join(lambda: None)
     for number in range(published):
         broker.publish(numbers, number, None, None)
     return first, second
@@ -33,7 +34,8 @@ def take(lane: Member) -> Batch:
 @in_one_world
 async def test_lanes_read_only_so_far_beyond_a_slow_message(world: World) -> None:
     slow, quick = two_lanes(MemoryBroker(), 2000)
-    first, handled = take(slow), 0
+    first = take(slow)
+    handled = 0
     while (batch := quick.take()) is not None:
         quick.acknowledge(batch, 1)
         handled += 1
@@ -52,7 +54,8 @@ async def test_the_message_of_a_lane_that_leaves_goes_to_another(world: World) -
 
 @in_one_world
 async def test_what_lanes_have_left_is_not_stored_and_its_first_comes_alone(world: World) -> None:
-    broker, stored = MemoryBroker(), list[bool]()
+    broker = MemoryBroker()
+    stored = list[bool]()
     first, second = two_lanes(broker, 2)
     take(first)
     second.acknowledge(take(second), 1, [Output(broker.prepare(numbers, 7, None), stored.append)])
@@ -61,6 +64,7 @@ async def test_what_lanes_have_left_is_not_stored_and_its_first_comes_alone(worl
     assert stored == [False]
     first, second = two_lanes(broker, 0)
     again = take(first)
-    assert (again.attempts, second.take()) == (1, None)
+    assert again.attempts == 1
+    assert second.take() is None
     first.acknowledge(again, 1)
     assert take(second).offset_of(0) == 1

@@ -143,7 +143,8 @@ class Relay(Screen):
 async def test_a_publisher_receives_its_own_messages_only_if_it_says_so(
     system: ActorSystem, how: Any, *, own: bool
 ) -> None:
-    relay, other = await system.spawn(Relay, **how), await system.spawn(Declared)
+    relay = await system.spawn(Relay, **how)
+    other = await system.spawn(Declared)
     await system.run_free(free_subscribe(Subscription(prices, own=own), relay))
     for way in (1, "1"):
         await relay.ask(way)
@@ -190,7 +191,7 @@ async def lost_by_slow(system: ActorSystem, mailbox: MemoryMailbox | None) -> li
         await asyncio.sleep(0.1)
     assert await seen_by(other) == [[0, 1, 2, 3]]
     gate.set()
-    return [letter.message.value for letter in system.dead_letters]
+    return [dead_letter.message.value for dead_letter in system.dead_letters]
 
 
 def test_a_full_mailbox_holds_up_no_publisher(world: World) -> None:
@@ -213,7 +214,8 @@ async def test_a_loop_receives_what_comes_until_the_system_ends(system: ActorSys
     shutdown = asyncio.create_task(system.shutdown())
     seen = [price.value async for price in received]
     await shutdown
-    assert (seen, [letter.message.value for letter in system.dead_letters]) == ([1, 2], [3])
+    assert seen == [1, 2]
+    assert [dead_letter.message.value for dead_letter in system.dead_letters] == [3]
 
 
 @pytest.mark.parametrize("left", ["break", "closed", "forgotten"])
@@ -228,7 +230,8 @@ async def test_to_leave_a_loop_ends_its_subscription(system: ActorSystem, left: 
             pass
     del received
     await publish(system, 2, 3)
-    assert (list(system.dead_letters), system_of(system).topics.route(prices.name)) == ([], ())
+    assert list(system.dead_letters) == []
+    assert system_of(system).topics.route(prices.name) == ()
 
 
 async def test_a_loop_that_nobody_keeps_waits_for_its_first_message(system: ActorSystem) -> None:
@@ -261,7 +264,7 @@ async def test_what_consumer_groups_have_not_handled_at_the_end_is_a_dead_letter
     async with ActorSystem("shop") as system:
         system.messages(Subscription(prices, group="billing"))
         await publish(system, 1)
-    assert [(letter.target, letter.message) for letter in system.dead_letters] == [
+    assert [(dead_letter.target, dead_letter.message) for dead_letter in system.dead_letters] == [
         ("shop.prices", Price(1))
     ]
 
@@ -287,7 +290,8 @@ def test_a_subscription_whose_function_fails_ends_and_starves_no_other(
         raise ZeroDivisionError(name)
 
     async def body(system: ActorSystem) -> Any:
-        broken, sound = await system.spawn(Screen), await system.spawn(Declared)
+        broken = await system.spawn(Screen)
+        sound = await system.spawn(Declared)
         await system.run_free(free_subscribe(Subscription(fails), broken))
         await publish(system, 1, 2)
         return await seen_by(broken, sound)

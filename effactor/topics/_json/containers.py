@@ -9,28 +9,36 @@ import msgspec
 from typing_extensions import override
 
 from effactor.topics._json.scalars import Undeclared
-from effactor.topics._json.shape import Data, Shape, check_kind, kind_of, parse, serialize, within
+from effactor.topics._json.shape import (
+    Data,
+    OwnShape,
+    Shape,
+    WithContent,
+    check_kind,
+    kind_of,
+    parse,
+    serialize,
+    within,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
 
-class Array(Shape):
+class Array(WithContent):
     """A list, a set or a tuple of any length: an array."""
-
-    def __init__(self, cls: type[Any], item: Shape) -> None:
-        self.cls = cls
-        self._item = item
 
     @override
     def write(self, value: Any) -> Data:
         self.check_class(value)
-        return [within(index, self._item.write, item) for index, item in enumerate(value)]
+        return [within(index, self._content.write, item) for index, item in enumerate(value)]
 
     @override
     def read(self, data: Data) -> Any:
         check_kind(data, list)
-        return self.cls([within(index, self._item.read, item) for index, item in enumerate(data)])
+        return self.cls(
+            [within(index, self._content.read, item) for index, item in enumerate(data)]
+        )
 
     @override
     def kinds(self) -> Collection[type]:
@@ -38,7 +46,7 @@ class Array(Shape):
 
     @override
     def parts(self) -> Collection[Shape]:
-        return (self._item,)
+        return (self._content,)
 
 
 class Deque(Array):
@@ -47,7 +55,9 @@ class Deque(Array):
     @override
     def write(self, value: Any) -> Data:
         items = super().write(value)
-        return items if value.maxlen is None else {"maxlen": value.maxlen, "items": items}
+        if value.maxlen is None:
+            return items
+        return {"maxlen": value.maxlen, "items": items}
 
     @override
     def read(self, data: Data) -> Any:
@@ -82,7 +92,9 @@ class FixedTuple(Shape):
     def read(self, data: Data) -> Any:
         check_kind(data, list)
         self._check_length(data)
-        return tuple(within(index, self._items[index].read, it) for index, it in enumerate(data))
+        return tuple(
+            within(index, self._items[index].read, item) for index, item in enumerate(data)
+        )
 
     def _check_length(self, items: Sequence[object]) -> None:
         if len(items) != len(self._items):
@@ -150,7 +162,9 @@ class Entries(Shape):
 
     @override
     def kinds(self) -> Collection[type]:
-        return (dict,) if self._has_text_keys() or self._has_number_keys() else (list,)
+        if self._has_text_keys() or self._has_number_keys():
+            return (dict,)
+        return (list,)
 
     @override
     def parts(self) -> Collection[Shape]:
@@ -177,7 +191,7 @@ class EntriesWithDefault(Entries):
 
 
 def _key_text(key: Data) -> str:
-    """Write a key as text. If it was none, it arrives changed, and the codec refuses it."""
+    """Write a key as text. A key that was not text arrives changed, so the codec refuses it."""
     return key if isinstance(key, str) else serialize(key).decode()
 
 
@@ -190,12 +204,14 @@ class Variant(NamedTuple):
     wrap: Callable[[Any], Any]
 
 
-class Variants(Shape):
+class Variants(OwnShape):
     """A `Result` or a `Maybe` of the library returns: `{"success": 5}`."""
 
     def __init__(self, cls: type[Any], variants: Mapping[str, Variant]) -> None:
         self.cls = cls
-        self._variants = {key: each for key, each in variants.items() if issubclass(each.cls, cls)}
+        self._variants = {
+            key: variant for key, variant in variants.items() if issubclass(variant.cls, cls)
+        }
 
     @override
     def write(self, value: Any) -> Data:
@@ -220,38 +236,29 @@ class Variants(Shape):
     def parts(self) -> Collection[Shape]:
         return [variant.content for variant in self._variants.values()]
 
-    @override
-    def is_known_to_msgspec(self) -> bool:
-        return False
 
-    @override
-    def is_known_to_pydantic(self) -> bool:
-        return False
-
-
-class Constrained(Shape):
+class Constrained(WithContent):
     """`Annotated[int, msgspec.Meta(gt=0)]`."""
 
-    def __init__(self, inner: Shape, constraints: Sequence[msgspec.Meta]) -> None:
-        self.cls = inner.cls
-        self._inner = inner
-        annotated: Any = Annotated
-        self._annotation = annotated[(inner.cls, *constraints)]
+    def __init__(self, content: Shape, constraints: Sequence[msgspec.Meta]) -> None:
+        super().__init__(content.cls, content)
+        annotated: Any = Annotated  # type checkers refuse arguments that are known only at run time
+        self._annotation = annotated[(content.cls, *constraints)]
 
     @override
     def write(self, value: Any) -> Data:
-        return self._inner.write(value)
+        return self._content.write(value)
 
     @override
     def read(self, data: Data) -> Any:
-        value = self._inner.read(data)
+        value = self._content.read(data)
         msgspec.convert(value, self._annotation)
         return value
 
     @override
     def kinds(self) -> Collection[type]:
-        return self._inner.kinds()
+        return self._content.kinds()
 
     @override
     def parts(self) -> Collection[Shape]:
-        return (self._inner,)
+        return (self._content,)

@@ -44,12 +44,19 @@ if TYPE_CHECKING:
 _QUALIFIERS: Final = (Final, Required, NotRequired, ReadOnly)
 # For each declared class, the class that arrives.
 _ITEMS: Final[dict[Any, type[Any]]] = {
-    **dict.fromkeys((list, abc.Sequence, abc.MutableSequence, abc.Collection), list),
-    **dict.fromkeys((set, abc.Set, abc.MutableSet), set),
+    list: list,
+    abc.Sequence: list,
+    abc.MutableSequence: list,
+    abc.Collection: list,
+    set: set,
+    abc.Set: set,
+    abc.MutableSet: set,
     frozenset: frozenset,
 }
 _ENTRIES: Final[dict[Any, type[Any]]] = {
-    **dict.fromkeys((dict, abc.Mapping, abc.MutableMapping), dict),
+    dict: dict,
+    abc.Mapping: dict,
+    abc.MutableMapping: dict,
     OrderedDict: OrderedDict,
 }
 _write_with_msgspec: Final = msgspec.json.Encoder().encode
@@ -75,7 +82,8 @@ class Formats:
     ) -> None:
         self._conversions = conversions
         self._renames = renames
-        self._known: dict[Any, Shape] = {}  # of classes and aliases, which may contain themselves
+        # Classes and aliases may contain themselves, so each of them has only one shape.
+        self._shapes: dict[Any, Shape] = {}
 
     def converted(self, cls: type[Any], conversion: Conversion) -> JsonFormat:
         """Return the format of a message that has functions."""
@@ -89,13 +97,13 @@ class Formats:
         """
         try:
             shape = self._unregistered_shape(annotation)
-            is_known = all([part.is_known_to_msgspec() for part in all_shapes(shape)])  # noqa: C419 - evaluates all annotations
+            shapes = list(all_shapes(shape))  # this evaluates all annotations, and may fail
         except Exception as error:
             raise TypeError(f"{scalars.needs_functions(annotation)}; {error}") from error
         general = _format_of(shape)
         if isinstance(shape, pydantic_types.PydanticModel) and not shape.own_fields:
             return JsonFormat(general.writers, shape.cls.model_validate_json)
-        if not is_known:
+        if not all(part.is_known_to_msgspec() for part in shapes):
             return general
         try:
             decoder = msgspec.json.Decoder(annotation)
@@ -123,7 +131,8 @@ class Formats:
         return self._unregistered_shape(annotation)
 
     def _unregistered_shape(self, annotation: Any) -> Shape:
-        annotation = NoneType if annotation is None else annotation
+        if annotation is None:
+            annotation = NoneType
         cls = get_origin(annotation) or annotation
         if annotation is Any or annotation is object:
             return scalars.Undeclared()
@@ -145,13 +154,13 @@ class Formats:
             return self.shape_of(annotation.__bound__ or Any)
         if isinstance(annotation, typing.NewType):
             return self.shape_of(annotation.__supertype__)
-        if hasattr(origin, "__value__"):
-            return self._known.setdefault(annotation, _Alias(annotation, self.shape_of))
+        if hasattr(origin, "__value__"):  # a type alias, of `typing` or `typing_extensions`
+            return self._shapes.setdefault(annotation, _Alias(annotation, self.shape_of))
         return scalars.Unsupported(annotation, object)
 
     def _annotated(self, annotation: Any) -> Shape:
         inner, *metadata = get_args(annotation)
-        constraints = [each for each in metadata if isinstance(each, msgspec.Meta)]
+        constraints = [item for item in metadata if isinstance(item, msgspec.Meta)]
         shape = self.shape_of(inner)
         if constraints and shape.cls is not object:
             return containers.Constrained(shape, constraints)
@@ -164,9 +173,9 @@ class Formats:
         names = Counter(_name(member, with_module=False) for member in members)
         shapes: dict[str, Shape] = {}
         for member in members:
-            # Without its module, a class can be moved.
-            is_taken = names[_name(member, with_module=False)] > 1
-            shapes[_name(member, with_module=is_taken)] = self.shape_of(member)
+            # The module is left out where possible, so that a class can move to another module.
+            is_ambiguous = names[_name(member, with_module=False)] > 1
+            shapes[_name(member, with_module=is_ambiguous)] = self.shape_of(member)
         present_names = {
             former.rpartition(".")[2]: name
             for former, cls in self._renames.items()
@@ -178,7 +187,7 @@ class Formats:
     def _container(self, cls: type[Any], annotation: Any) -> Shape | None:
         arguments = get_args(annotation)
         if cls is tuple and arguments and arguments[-1] is not Ellipsis:
-            return containers.FixedTuple([self.shape_of(each) for each in arguments])
+            return containers.FixedTuple([self.shape_of(argument) for argument in arguments])
         first, second = _two_arguments(annotation)
         if cls is tuple or cls in _ITEMS:
             return containers.Array(_ITEMS.get(cls, tuple), self.shape_of(first))
@@ -210,7 +219,7 @@ class Formats:
     def _instance(self, cls: type[Any], annotation: Any) -> Shape:
         with_fields = _class_with_fields(cls)
         if with_fields is not None:
-            return self._known.setdefault(annotation, with_fields(annotation, self.shape_of))
+            return self._shapes.setdefault(annotation, with_fields(annotation, self.shape_of))
         if cls in (Result, Success, Failure, Maybe, Some, IO, IOResult, IOSuccess, IOFailure):
             return self._result(cls, annotation)
         if issubclass(cls, Enum):
@@ -311,7 +320,9 @@ def _class_with_fields(cls: Any) -> type[records.WithFields] | None:
         return pydantic_types.PydanticModel
     if issubclass(cls, msgspec.Struct):
         return records.Struct
-    return records.TupleWithNames if issubclass(cls, tuple) else records.Dataclass
+    if issubclass(cls, tuple):
+        return records.TupleWithNames
+    return records.Dataclass
 
 
 def _members(annotation: Any) -> list[Any]:
@@ -321,7 +332,7 @@ def _members(annotation: Any) -> list[Any]:
     if origin is Annotated and len(_members(annotation.__origin__)) > 1:
         return _members(annotation.__origin__)
     if origin in (typing.Union, UnionType):
-        return [member for each in get_args(annotation) for member in _members(each)]
+        return [member for argument in get_args(annotation) for member in _members(argument)]
     return [annotation]
 
 
@@ -332,10 +343,11 @@ def _name(annotation: Any, *, with_module: bool) -> str:
     if origin is Annotated:
         return _name(arguments[0], with_module=with_module)
     if origin in (typing.Union, UnionType):
-        return "|".join(sorted(_name(each, with_module=with_module) for each in arguments))
+        return "|".join(sorted(_name(argument, with_module=with_module) for argument in arguments))
     name: str = getattr(origin, "__name__", None) or repr(origin)
     if with_module and isinstance(origin, type):
         name = f"{module_of(origin)}:{origin.__qualname__}"
     if not arguments:
         return name
-    return f"{name}[{','.join(_name(each, with_module=with_module) for each in arguments)}]"
+    inside = ",".join(_name(argument, with_module=with_module) for argument in arguments)
+    return f"{name}[{inside}]"

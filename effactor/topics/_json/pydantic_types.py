@@ -13,7 +13,9 @@ from effactor.topics._json.records import JsonField, WithFields
 from effactor.topics._json.shape import (
     Data,
     Mismatch,
+    OwnShape,
     Shape,
+    WithContent,
     all_shapes,
     kind_of,
     serialize,
@@ -54,46 +56,51 @@ class PydanticModel(WithFields):
     @override
     def write(self, value: Any) -> Data:
         self.check_class(value)
-        own: dict[str, Data] = {}
+        written: dict[str, Data] = {}
         for field in self.own_fields:
-            # A validator may have made another type of it. Then pydantic may still know the way.
+            # A validator may have changed the type of the value. Then pydantic writes the field.
             with suppress(ValueError, TypeError, Mismatch):
-                own[field.key] = field.shape.write(getattr(value, field.name))
-        if own and self.cls.__pydantic_root_model__:
-            return own["root"]
-        left_out = {field.name for field in self.own_fields if field.key in own}
+                written[field.key] = field.shape.write(getattr(value, field.name))
+        if written and self.cls.__pydantic_root_model__:
+            return written["root"]
+        left_out = {field.name for field in self.own_fields if field.key in written}
         data = value.model_dump(mode="json", by_alias=True, round_trip=True, exclude=left_out)
-        return data | own if own else data
+        if not written:
+            return data  # which need not be a dict
+        return data | written
 
     @override
     def read(self, data: Data) -> Any:
         is_root = self.cls.__pydantic_root_model__
         by_key = {"root": data} if is_root else data
-        own: dict[JsonField, Any] = {}
+        values: dict[JsonField, object] = {}
         for field in self.own_fields:
             if kind_of(by_key) is dict and field.key in by_key:
-                own |= _read_field(field, by_key[field.key])
-        if not own:
+                values |= _read_field(field, by_key[field.key])
+        if not values:
             return self.cls.model_validate_json(serialize(data))
-        given = with_floats(by_key) | {field.key: value for field, value in own.items()}
+        given = with_floats(by_key) | {field.key: value for field, value in values.items()}
         # Not strict, because the other fields are still JSON data: a date is text.
         model = self.cls.model_validate(given["root"] if is_root else given, strict=False)
-        for field, value in own.items():
-            # Of two named tuples with equal fields, pydantic takes the first.
+        for field, value in values.items():
+            # Of two named tuples with equal fields, pydantic takes the first class. So an equal
+            # value is replaced by the one that was read.
             if getattr(model, field.name) == value:
                 vars(model)[field.name] = value
         return model
 
     @override
     def kinds(self) -> Collection[type]:
-        return self.fields[0].shape.kinds() if self.cls.__pydantic_root_model__ else (dict,)
+        if self.cls.__pydantic_root_model__:
+            return self.fields[0].shape.kinds()
+        return (dict,)
 
     @override
     def is_known_to_msgspec(self) -> bool:
         return False
 
 
-def _read_field(field: JsonField, data: Data) -> dict[JsonField, Any]:
+def _read_field(field: JsonField, data: Data) -> dict[JsonField, object]:
     """Return a field with its value; nothing if the model's own rules must read the data."""
     if b'"$type"' in serialize(data):  # pydantic would ignore it, and take another class
         return {field: within(field.name, field.shape.read, data)}
@@ -102,12 +109,8 @@ def _read_field(field: JsonField, data: Data) -> dict[JsonField, Any]:
     return {}
 
 
-class Secret(Shape):
+class Secret(OwnShape, WithContent):
     """`SecretStr`, `SecretBytes` or `Secret[T]`: its value, in plain text."""
-
-    def __init__(self, cls: type[Any], content: Shape) -> None:
-        self.cls = cls
-        self._content = content
 
     @override
     def write(self, value: Any) -> Data:
@@ -121,14 +124,6 @@ class Secret(Shape):
     @override
     def kinds(self) -> Collection[type]:
         return self._content.kinds()
-
-    @override
-    def is_known_to_msgspec(self) -> bool:
-        return False
-
-    @override
-    def is_known_to_pydantic(self) -> bool:
-        return False
 
 
 class Adapted(Shape):

@@ -14,7 +14,7 @@ from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._type_hints import arguments_of, substitute
 from effactor.topics._json.errors import new_error
 from effactor.topics._json.scalars import Undeclared
-from effactor.topics._json.shape import Data, Shape, check_kind, within
+from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, within
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -43,28 +43,30 @@ class WithFields(Shape):
 
     def _find_fields(self) -> list[JsonField]:
         hints = get_type_hints(self.cls, include_extras=True)
-        found: list[JsonField] = []
+        json_fields: list[JsonField] = []
         for field in self._declared():
             # Without annotations, attrs may still have a type.
             annotation = hints.get(field.name, field.annotation or Any)
             annotation = substitute(annotation, self._type_variables(field.name))
-            found.append(JsonField(field.name, field.name, self._shape_of(annotation)))
-        return found
+            json_fields.append(JsonField(field.name, field.name, self._shape_of(annotation)))
+        return json_fields
 
     def _declared(self) -> Collection[DeclaredField]:
         return declared_fields(self.cls) or ()
 
     def _type_variables(self, name: str) -> dict[Any, Any]:
         """Return what the type variables stand for, in the class that has declared a field."""
-        own = dict(zip(getattr(self.cls, "__parameters__", ()), self._arguments, strict=False))
+        of_class = dict(zip(getattr(self.cls, "__parameters__", ()), self._arguments, strict=False))
         for base in self.cls.__mro__:
             if name not in getattr(base, "__annotations__", ()):
                 continue
             if base is self.cls:
-                return own
-            arguments = [substitute(each, own) for each in arguments_of(self.cls, base) or ()]
+                return of_class
+            arguments = [
+                substitute(argument, of_class) for argument in arguments_of(self.cls, base) or ()
+            ]
             return dict(zip(getattr(base, "__parameters__", ()), arguments, strict=False))
-        return own
+        return of_class
 
     @override
     def kinds(self) -> Collection[type]:
@@ -100,8 +102,8 @@ class JsonObject(WithFields):
 
     def _values_of(self, value: Any) -> dict[str, Any]:
         """Return the fields that are set, by their names."""
-        found = {field.name: getattr(value, field.name, msgspec.UNSET) for field in self.fields}
-        return {name: each for name, each in found.items() if each is not msgspec.UNSET}
+        values = {field.name: getattr(value, field.name, msgspec.UNSET) for field in self.fields}
+        return {name: content for name, content in values.items() if content is not msgspec.UNSET}
 
     def _as_array(self, data: dict[str, Data]) -> list[Data]:
         return list(data.values())
@@ -117,7 +119,7 @@ class JsonObject(WithFields):
 class Dataclass(JsonObject):
     """A dataclass or a class of attrs.
 
-    As in msgspec, `__init__` is not called, because its parameters may be others than the fields.
+    As in msgspec, `__init__` is not called, because its parameters may differ from the fields.
     The hooks around it and the validators are.
     """
 
@@ -126,8 +128,9 @@ class Dataclass(JsonObject):
         instance = self.cls.__new__(self.cls)
         _call_hook(instance, "__attrs_pre_init__")
         for field in self._declared():
-            value = values[field.name] if field.name in values else _default(field, instance)
-            object.__setattr__(instance, field.name, value)
+            if field.name not in values:
+                values[field.name] = _default(field, instance)
+            object.__setattr__(instance, field.name, values[field.name])
         if hasattr(self.cls, "__attrs_attrs__"):
             sys.modules["attr"].validate(instance)
         _call_hook(instance, "__attrs_post_init__")
@@ -146,7 +149,9 @@ def _call_hook(instance: object, name: str) -> None:
 
 def _default(field: DeclaredField, instance: object) -> object:
     if field.factory is not None:
-        return field.factory(instance) if field.factory_takes_argument else field.factory()
+        if field.factory_takes_argument:
+            return field.factory(instance)
+        return field.factory()
     if field.default is NO_DEFAULT:
         raise ValueError(f"the field `{field.name}` is missing")
     return field.default
@@ -177,10 +182,11 @@ class Struct(JsonObject):
             tag = data.pop(0) if config.array_like else data.pop(config.tag_field, config.tag)
             if tag != config.tag:
                 raise ValueError(f"expected the tag {config.tag!r}")
-        given = len(data)
+        given_count = len(data)
         if config.array_like:
             data = self._as_object(data)
-        if config.forbid_unknown_fields and given > sum(it.key in data for it in self.fields):
+        known_count = sum(1 for field in self.fields if field.key in data)
+        if config.forbid_unknown_fields and given_count > known_count:
             raise ValueError(f"{self.cls.__name__} forbids unknown fields")
         return super().read(data)
 
@@ -245,7 +251,7 @@ class DictWithTypes(JsonObject):
         return values
 
 
-class Error(Shape):
+class Error(OwnShape):
     """An exception of exactly the declared class: its arguments, and its attributes."""
 
     def __init__(self, cls: type[Exception]) -> None:
@@ -273,11 +279,3 @@ class Error(Shape):
     @override
     def kinds(self) -> Collection[type]:
         return (dict,)
-
-    @override
-    def is_known_to_msgspec(self) -> bool:
-        return False
-
-    @override
-    def is_known_to_pydantic(self) -> bool:
-        return False

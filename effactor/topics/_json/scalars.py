@@ -30,8 +30,19 @@ if TYPE_CHECKING:
 
 # A subclass comes before its base class.
 SCALARS: Final = (
-    *(NoneType, bool, int, float, str, bytes, bytearray),
-    *(datetime, date, time, timedelta, UUID, Decimal),
+    NoneType,
+    bool,
+    int,
+    float,
+    str,
+    bytes,
+    bytearray,
+    datetime,
+    date,
+    time,
+    timedelta,
+    UUID,
+    Decimal,
 )
 # msgspec refuses most subclasses. These functions return an equal instance of the class itself.
 _EXACT: Final[dict[type, Callable[[Any], object]]] = {
@@ -63,7 +74,7 @@ class Scalar(Shape):
 
     @override
     def read(self, data: Data) -> Any:
-        value: Any
+        value: object
         if self.cls is float and isinstance(data, str) and data in _NOT_FINITE:
             value = _NOT_FINITE[data]
         elif self.cls is Decimal:
@@ -125,7 +136,7 @@ class Literals(Shape):
 
     @override
     def write(self, value: Any) -> Data:
-        if not any(value == each and type(value) is type(each) for each in self.values):
+        if not any(value == allowed and type(value) is type(allowed) for allowed in self.values):
             raise ValueError(f"expected one of {quoted(self.values)}")
         return msgspec.to_builtins(value)
 
@@ -277,9 +288,18 @@ def _address(ref: ActorRef[Any]) -> str:
 
 
 _WRITTEN_AS_TEXT: Final = (
-    *(complex, Path, type(Path()), PurePath, PurePosixPath, PureWindowsPath),
-    *(ipaddress.IPv4Address, ipaddress.IPv4Network, ipaddress.IPv4Interface),
-    *(ipaddress.IPv6Address, ipaddress.IPv6Network, ipaddress.IPv6Interface),
+    complex,
+    Path,
+    type(Path()),
+    PurePath,
+    PurePosixPath,
+    PureWindowsPath,
+    ipaddress.IPv4Address,
+    ipaddress.IPv4Network,
+    ipaddress.IPv4Interface,
+    ipaddress.IPv6Address,
+    ipaddress.IPv6Network,
+    ipaddress.IPv6Interface,
 )
 STANDARD: Final[dict[type[Any], Functions]] = {
     **{cls: Functions(str, cls, (str,), is_known_to_pydantic=True) for cls in _WRITTEN_AS_TEXT},

@@ -66,6 +66,26 @@ class Shape(ABC):
             raise TypeError(f"expected {self.cls.__name__}, got {type(value).__name__}")
 
 
+class OwnShape(Shape):
+    """A shape whose JSON is effactor's own, so that neither msgspec nor pydantic may replace it."""
+
+    @override
+    def is_known_to_msgspec(self) -> bool:
+        return False
+
+    @override
+    def is_known_to_pydantic(self) -> bool:
+        return False
+
+
+class WithContent(Shape):
+    """A shape whose values contain values of one other shape."""
+
+    def __init__(self, cls: type[Any], content: Shape) -> None:
+        self.cls = cls
+        self._content = content
+
+
 def all_shapes(root: Shape) -> Iterator[Shape]:
     """Yield a shape and all shapes inside it, each once. Types may be recursive."""
     seen = {root}
@@ -73,9 +93,9 @@ def all_shapes(root: Shape) -> Iterator[Shape]:
     while waiting:
         shape = waiting.pop()
         yield shape
-        new = [part for part in shape.parts() if part not in seen]
-        seen.update(new)
-        waiting += new
+        new_parts = [part for part in shape.parts() if part not in seen]
+        seen.update(new_parts)
+        waiting += new_parts
 
 
 class Mismatch(Exception):
@@ -98,10 +118,10 @@ def within(step: str | int, convert: Callable[[Any], Any], part: Any) -> Any:
     except (MemoryError, RecursionError):
         raise
     except Exception as error:
-        place = f"[{step}]" if isinstance(step, int) or step == "..." else f".{step}"
+        location = f"[{step}]" if isinstance(step, int) or step == "..." else f".{step}"
         if isinstance(error, Mismatch):
-            raise Mismatch(error.reason, place + error.path) from error.__cause__
-        raise Mismatch(error_text(error), place) from error
+            raise Mismatch(error.reason, location + error.path) from error.__cause__
+        raise Mismatch(error_text(error), location) from error
 
 
 def kind_of(data: Data) -> type:

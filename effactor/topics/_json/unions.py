@@ -34,8 +34,9 @@ class _Trial(NamedTuple):
     values: dict[str, Any]
 
 
-# While members are tried, the trials of the unions inside them. Without these, a recursive union
-# such as `Sum | Product` would take twice the time for each level of a forged message.
+# While the members of a union are tried, this caches the trials of the unions inside them. Without
+# it, a recursive union such as `Sum | Product` would take twice the time for each level of a forged
+# message.
 _trials: ContextVar[dict[tuple[Union, int], _Trial] | None] = ContextVar("trials", default=None)
 
 
@@ -75,12 +76,13 @@ class Union(Shape):
         classes: list[type] = list(type(value).__mro__)
         if type(value) is int:
             classes.append(float)
-        return [
-            name
-            for cls in classes
-            for name, shape in self._members.items()
-            if cls is (dict if isinstance(shape, DictWithTypes) else shape.cls)
-        ]
+        names: list[str] = []
+        for cls in classes:
+            for name, shape in self._members.items():
+                value_class = dict if isinstance(shape, DictWithTypes) else shape.cls
+                if cls is value_class:
+                    names.append(name)
+        return names
 
     def _needs_name(self, name: str, value: object, data: Data) -> bool:
         kind = kind_of(data)
@@ -127,14 +129,14 @@ class Union(Shape):
         """Read the data as each of some members; return the values of those that it fits."""
         outer = _trials.get()
         trials = {} if outer is None else outer
-        place = (self, id(data))
-        if place not in trials:
+        trial_key = (self, id(data))
+        if trial_key not in trials:
             token = _trials.set(trials)
             try:
-                trials[place] = _Trial(data, self._try_each(names, data))
+                trials[trial_key] = _Trial(data, self._try_each(names, data))
             finally:
                 _trials.reset(token)
-        return trials[place].values
+        return trials[trial_key].values
 
     def _try_each(self, names: list[str], data: Data) -> dict[str, Any]:
         values: dict[str, Any] = {}
@@ -150,7 +152,9 @@ class Union(Shape):
     @override
     def kinds(self) -> Collection[type]:
         kinds = {kind for shape in self._members.values() for kind in shape.kinds()}
-        return kinds | {dict} if self._is_ambiguous() else kinds
+        if self._is_ambiguous():
+            kinds.add(dict)  # the object that names the member
+        return kinds
 
     @override
     def parts(self) -> Collection[Shape]:
@@ -170,8 +174,8 @@ class Union(Shape):
         members = [shape for shape in self._members.values() if shape.cls is not NoneType]
         literals = [_literal_fields(shape) for shape in members]
         for key in literals[0]:
-            if all(key in each for each in literals):
-                values = [value for each in literals for value in each[key]]
+            if all(key in fields for fields in literals):
+                values = [value for fields in literals for value in fields[key]]
                 if len(values) == len(set(values)):
                     return True
         return False
@@ -181,7 +185,9 @@ def _literal_fields(shape: Shape) -> dict[str, tuple[object, ...]]:
     """Return the allowed values of each field that is a `Literal`."""
     if not isinstance(shape, WithFields):
         return {}
-    return {it.key: it.shape.values for it in shape.fields if isinstance(it.shape, Literals)}
+    return {
+        field.key: field.shape.values for field in shape.fields if isinstance(field.shape, Literals)
+    }
 
 
 def _ignored_keys(shape: Shape, data: Data) -> int:
