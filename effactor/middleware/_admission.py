@@ -12,7 +12,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 from inspect import isawaitable
-from typing import Any, Final, Literal, final, get_args
+from typing import Any, Final, Literal, Protocol, cast, final, get_args
 
 from typing_extensions import override
 
@@ -27,15 +27,18 @@ from effactor.schedules._schedule import Schedule
 IDEMPOTENCY_KEY: Final = "idempotency-key"
 """The header that names what must happen once, as in HTTP APIs."""
 
-_ABSENT: Final[Any] = object()
-
 
 @dataclass(slots=True)
-class _Memory:
-    """What one actor has done, by key: the latest successes, and what is under way."""
+class _IdempotencyKeys:
+    """The keys that one actor has seen.
 
-    replies: OrderedDict[Any, Any]
-    running: dict[Any, asyncio.Future[None]]
+    Attributes:
+        replies: The replies to the latest successful messages, the least recently used first.
+        running: For each key whose handler is running, a future that is done when it ends.
+    """
+
+    replies: OrderedDict[object, object]
+    running: dict[object, asyncio.Future[None]]
 
 
 @final
@@ -73,20 +76,23 @@ class RetryMiddleware(Middleware):
         remember: int = 1024,
     ) -> None:
         """Check the arguments."""
-        where, expected = "RetryMiddleware", "a Schedule such as spaced(0.1) & recurs(3)"
+        where = "RetryMiddleware"
+        expected = "a Schedule such as spaced(0.1) & recurs(3)"
         check_type(where, "schedule", schedule, Schedule, expected)
         expected = "a function of the context and the message, such as lambda ctx, m: m.id"
         check_callable(where, "key", key, expected, optional=True)
         self._schedule: Schedule[Any] = schedule
         self._on: tuple[type[Exception], ...] = _errors(on)
-        self._key: Callable[[MiddlewareContext, Any], object] | None = key
+        self._key: Callable[[MiddlewareContext, Any], object] = (
+            _key_in_header if key is None else key
+        )
         self._remember: int = count(where, "remember", remember, 0)
-        self._memories: dict[ActorRef[Any], _Memory] = {}
+        self._keys_by_actor: dict[ActorRef[Any], _IdempotencyKeys] = {}
 
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         """Handle the message, with retries, or return the stored reply."""
-        key = ctx.headers.get(IDEMPOTENCY_KEY) if self._key is None else self._key(ctx, message)
+        key = self._key(ctx, message)
         if key is None or not self._remember or _is_stream(ctx):
             return await self._attempts(ctx, message, next_fn)
         try:
@@ -94,27 +100,27 @@ class RetryMiddleware(Middleware):
         except TypeError:
             # The sender's mistake, for which the actor must not be restarted.
             ctx.drop(f"its idempotency key must be hashable, got {quoted(key)}")
-        memory = self._memories.setdefault(ctx.actor_ref, _Memory(OrderedDict(), {}))
+        keys = self._keys_by_actor.setdefault(ctx.actor_ref, _IdempotencyKeys(OrderedDict(), {}))
         # Handlers may overlap: another of this key may be under way.
-        while (running := memory.running.get(key)) is not None:
+        while (running := keys.running.get(key)) is not None:
             await asyncio.shield(running)
-        reply = memory.replies.get(key, _ABSENT)
-        if reply is not _ABSENT:
-            memory.replies.move_to_end(key)
-            return reply
-        done = memory.running[key] = asyncio.get_running_loop().create_future()
+        if key in keys.replies:
+            keys.replies.move_to_end(key)
+            return keys.replies[key]
+        done = asyncio.get_running_loop().create_future()
+        keys.running[key] = done
         try:
             reply = await self._attempts(ctx, message, next_fn)
             if not ctx.stashed:
-                memory.replies[key] = reply
-                if len(memory.replies) > self._remember:
-                    memory.replies.popitem(last=False)
+                keys.replies[key] = reply
+                if len(keys.replies) > self._remember:
+                    keys.replies.popitem(last=False)
             return reply
         finally:
-            del memory.running[key]
+            del keys.running[key]
             done.set_result(None)
 
-    async def _attempts(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
+    async def _attempts(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
         clock = asyncio.get_running_loop().time
         begun = clock()
         state = self._schedule.begin()
@@ -125,13 +131,13 @@ class RetryMiddleware(Middleware):
                 if not is_one_of(error, self._on):
                     raise
                 if isinstance(error, MessageDropped | Unhandled) and error.message is message:
-                    raise  # it would be again
+                    raise  # another attempt would end in the same way
                 if ctx.streamed:
                     raise  # the sender would get the same items again
-                # By the module's name: a simulation puts its own in there.
+                # `random.random` is looked up at each call, because a simulation replaces it.
                 chance = random.random() if self._schedule.needs_chance else 0.0
                 decision = self._schedule.decide(state, error, clock() - begun, chance)
-                if decision is None or _too_late(ctx, clock() + decision.delay):
+                if decision is None or _is_past_deadline(ctx, clock() + decision.delay):
                     raise
             state = decision.state
             await asyncio.sleep(decision.delay)
@@ -139,17 +145,29 @@ class RetryMiddleware(Middleware):
     @override
     async def on_stopped(self, ref: ActorRef[Any]) -> None:
         """Delete the stored replies of the actor."""
-        self._memories.pop(ref, None)
+        self._keys_by_actor.pop(ref, None)
 
 
-def _is_stream(ctx: Any) -> bool:
-    """Tell whether the sender takes the replies one by one: they are not kept."""
-    return ctx.stream is not None
+def _key_in_header(ctx: MiddlewareContext, _message: object) -> object:
+    return ctx.headers.get(IDEMPOTENCY_KEY)
 
 
-def _too_late(ctx: Any, at: float) -> bool:
-    """Tell whether the sender has given up by then: a time on the loop's clock."""
-    return ctx.limit is not None and at >= ctx.limit
+class _RuntimeContext(Protocol):
+    """What the runtime's `MiddlewareContext` has beyond its public interface."""
+
+    stream: object | None  # the streamed reply, if the sender reads one
+    limit: float | None  # the sender's deadline, on the clock of the event loop
+
+
+def _is_stream(ctx: MiddlewareContext) -> bool:
+    """Tell whether the sender reads a streamed reply, whose items are not stored."""
+    return cast("_RuntimeContext", ctx).stream is not None
+
+
+def _is_past_deadline(ctx: MiddlewareContext, at: float) -> bool:
+    """Tell whether the sender's ask has timed out at a time on the clock of the event loop."""
+    deadline = cast("_RuntimeContext", ctx).limit
+    return deadline is not None and at >= deadline
 
 
 def _errors(given: Any) -> tuple[type[Exception], ...]:
@@ -180,15 +198,17 @@ class SkipRepeats(Middleware):
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
         """Handle the message if it is new."""
-        known = self._was_handled(ctx.id)
-        if isawaitable(known):
-            known = await known
-        return None if known else await next_fn(ctx, message)
+        is_repeat = self._was_handled(ctx.id)
+        if isawaitable(is_repeat):
+            is_repeat = await is_repeat
+        if is_repeat:
+            return None
+        return await next_fn(ctx, message)
 
 
 Excess = Literal["wait", "drop"]
 
-_INSTANT = 1e-9
+_CLOCK_TOLERANCE = 1e-9
 """Seconds that the clock may be off by, because it counts in floats."""
 
 
@@ -219,7 +239,7 @@ class RateLimitMiddleware(Middleware):
 
         self._interval: float = 1 / rate
         self._slack: float = (burst - 1) / rate
-        self._words: str = f"{rate:g} messages a second, bursts of {burst}"
+        self._description: str = f"{rate:g} messages a second, bursts of {burst}"
         self._on_excess: Excess = on_excess
         self._shared: bool = shared
         # When the next message would pass if there were no bursts, by actor.
@@ -232,22 +252,24 @@ class RateLimitMiddleware(Middleware):
         bucket = None if self._shared else ctx.actor_ref
         due = max(self._due.get(bucket, now), now)
         wait = due - self._slack - now
-        if wait > _INSTANT:
+        if wait > _CLOCK_TOLERANCE:
             await self._wait(ctx, bucket, due, wait)
         else:
             self._due[bucket] = due + self._interval
         return await next_fn(ctx, message)
 
-    async def _wait(self, ctx: Any, bucket: Any, due: float, wait: float) -> None:
+    async def _wait(
+        self, ctx: MiddlewareContext, bucket: ActorRef[Any] | None, due: float, wait: float
+    ) -> None:
         if self._on_excess == "drop":
-            ctx.drop(f"the rate limit is exceeded: {self._words}")
-        if _too_late(ctx, asyncio.get_running_loop().time() + wait):
-            ctx.drop(f"the rate limit would delay it beyond its deadline: {self._words}")
+            ctx.drop(f"the rate limit is exceeded: {self._description}")
+        if _is_past_deadline(ctx, asyncio.get_running_loop().time() + wait):
+            ctx.drop(f"the rate limit would delay it beyond its deadline: {self._description}")
         self._due[bucket] = due + self._interval
         try:
             await asyncio.sleep(wait)
         except BaseException:
-            # Another message may have its turn, if none has a later one already.
+            # The time of this message becomes free again, unless a later one is already reserved.
             if self._due.get(bucket) == due + self._interval:
                 self._due[bucket] = due
             raise

@@ -11,7 +11,7 @@ import logging
 import math
 from collections import Counter, OrderedDict, defaultdict
 from dataclasses import dataclass, field
-from typing import Any, Final, final
+from typing import Any, Final, NamedTuple, final
 
 from typing_extensions import override
 
@@ -22,6 +22,14 @@ from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.outcomes import is_declared
+
+
+class _LogEntry(NamedTuple):
+    """How a message has ended, for the log."""
+
+    level: int
+    outcome: str
+    text: str
 
 
 @final
@@ -44,7 +52,7 @@ class LoggingMiddleware(Middleware):
     def __init__(
         self, logger: logging.Logger | str = "effactor.actor", *, level: int | str = logging.INFO
     ) -> None:
-        """Refuse what is no logger or no level."""
+        """Check the arguments."""
         expected = "a logging.Logger or its name"
         check_type("LoggingMiddleware", "logger", logger, logging.Logger | str, expected)
         self._logger = logging.getLogger(logger) if isinstance(logger, str) else logger
@@ -55,7 +63,7 @@ class LoggingMiddleware(Middleware):
         """Log the message and its outcome."""
         path = ctx.actor_ref.path
         sender = None if ctx.sender is None else ctx.sender.path
-        facts: dict[str, Any] = {
+        facts: dict[str, object] = {
             "actor": path,
             "kind": ctx.kind,
             "sender": sender,
@@ -72,34 +80,32 @@ class LoggingMiddleware(Middleware):
         try:
             reply = await next_fn(ctx, message)
         except BaseException as error:
-            level, outcome, text = self._judge(message, error)
-            self._log(level, path, facts, outcome, text, clock() - begun)
+            self._log(self._entry_for_error(message, error), path, facts, clock() - begun)
             raise
         if ctx.stashed:
-            self._log(self._level, path, facts, "stashed", "stashed", clock() - begun)
+            entry = _LogEntry(self._level, "stashed", "stashed")
         else:
-            self._log(self._level, path, facts, "replied", brief(reply), clock() - begun)
+            entry = _LogEntry(self._level, "replied", brief(reply))
+        self._log(entry, path, facts, clock() - begun)
         return reply
 
-    def _judge(self, message: Any, error: BaseException) -> tuple[int, str, str]:
+    def _entry_for_error(self, message: object, error: BaseException) -> _LogEntry:
         if isinstance(error, asyncio.CancelledError):
-            return logging.WARNING, "cancelled", "cancelled"
+            return _LogEntry(logging.WARNING, "cancelled", "cancelled")
         if isinstance(error, MessageDropped | Unhandled) and error.message is message:
             outcome = "dropped" if isinstance(error, MessageDropped) else "unhandled"
-            return logging.WARNING, outcome, str(error)
+            return _LogEntry(logging.WARNING, outcome, str(error))
         if is_declared(message, error):
-            return self._level, "failed", f"failed with {quoted(error)}"
-        text = f"raised {quoted(error)}"
+            return _LogEntry(self._level, "failed", f"failed with {quoted(error)}")
         if isinstance(error, AskFailed):
-            text = f"raised {type(error).__name__}: {error}"
-        return logging.ERROR, "raised", text
+            return _LogEntry(logging.ERROR, "raised", f"raised {type(error).__name__}: {error}")
+        return _LogEntry(logging.ERROR, "raised", f"raised {quoted(error)}")
 
-    def _log(
-        self, level: int, path: str, facts: dict[str, Any], outcome: str, text: str, seconds: float
-    ) -> None:
-        if self._logger.isEnabledFor(level):
-            extra = {"effactor": {**facts, "outcome": outcome, "seconds": seconds}}
-            self._logger.log(level, "%s -> %s in %.6f s", path, text, seconds, extra=extra)
+    def _log(self, entry: _LogEntry, path: str, facts: dict[str, object], seconds: float) -> None:
+        if self._logger.isEnabledFor(entry.level):
+            extra = {"effactor": {**facts, "outcome": entry.outcome, "seconds": seconds}}
+            template = "%s -> %s in %.6f s"
+            self._logger.log(entry.level, template, path, entry.text, seconds, extra=extra)
 
     @override
     async def on_started(self, ref: ActorRef[Any]) -> None:
@@ -117,19 +123,19 @@ class LoggingMiddleware(Middleware):
         self._logger.warning("%s restarts after %s", ref.path, quoted(error))
 
 
-def _level(given: Any) -> int:
-    known = logging.getLevelNamesMapping()
-    found = known.get(given.upper()) if isinstance(given, str) else given
-    # A boolean is no level; an unknown name is None.
-    if type(found) is not int:
-        names = ", ".join(known)
+def _level(given: int | str) -> int:
+    levels = logging.getLevelNamesMapping()
+    level = levels.get(given.upper()) if isinstance(given, str) else given
+    # This also refuses a boolean, and None for an unknown name.
+    if type(level) is not int:
+        names = ", ".join(levels)
         raise ValueError(
             f"LoggingMiddleware: level must be a level of logging ({names}), got {quoted(given)}"
         )
-    return found
+    return level
 
 
-_GROWTH: Final = math.log(1.05)
+_LOG_GROWTH: Final = math.log(1.05)  # each bound is 5 % above the one before it
 _LEAST: Final = 1e-9
 """Durations below this many seconds are counted as 0."""
 
@@ -194,16 +200,19 @@ class _Counts:
     buckets: Counter[float] = field(default_factory=Counter[float])  # by their upper bounds
 
     def add(self, seconds: float, *, failed: bool) -> None:
-        self.failed += failed
+        if failed:
+            self.failed += 1
         self.total += seconds
         self.longest = max(self.longest, seconds)
-        bound = 0.0  # of what takes no time, as most does in virtual time
+        bound = 0.0  # in virtual time, most handlers take no time
         if seconds > _LEAST:
-            bound = _LEAST * math.exp(_GROWTH * math.ceil(math.log(seconds / _LEAST) / _GROWTH))
+            bucket = math.ceil(math.log(seconds / _LEAST) / _LOG_GROWTH)
+            bound = _LEAST * math.exp(_LOG_GROWTH * bucket)
         self.buckets[bound] += 1
 
     def value(self) -> Timing:
-        count, buckets = self.buckets.total(), tuple(sorted(self.buckets.items()))
+        count = self.buckets.total()
+        buckets = tuple(sorted(self.buckets.items()))
         return Timing(
             count=count, failed=self.failed, total=self.total, longest=self.longest, buckets=buckets
         )

@@ -194,7 +194,8 @@ def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
     done = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=False
     )
-    assert (done.stdout, done.stderr) == ("{message} a b\n", "")
+    assert done.stdout == "{message} a b\n"
+    assert done.stderr == ""
 
 
 @pytest.fixture(
@@ -209,12 +210,13 @@ def broker(request: pytest.FixtureRequest) -> Any:
 
 
 async def test_the_lag_of_a_consumer_group_is_measured(meters: Meters, broker: Any) -> None:
-    name, may_go_on = uuid4().hex, asyncio.Event()
+    name = uuid4().hex
+    may_continue = asyncio.Event()
     orders = topic(name, int)
 
     class Billing(Actor[int]):
         async def on_receive(self, message: int) -> None:
-            await may_go_on.wait()
+            await may_continue.wait()
 
     async with ActorSystem("s", broker=broker) as system:
         trace_messages(system, meter_provider=meters.provider)
@@ -224,12 +226,13 @@ async def test_the_lag_of_a_consumer_group_is_measured(meters: Meters, broker: A
         for number in range(3):
             await system.publish(orders, number)
         await meters.until("group.lag", {f"s {name} {name}": 3})
-        may_go_on.set()
+        may_continue.set()
         await meters.until("group.lag", {f"s {name} {name}": 0})
 
 
 async def test_the_lag_of_a_stream_agent_is_measured(meters: Meters, broker: Any) -> None:
-    name, may_go_on = f"a{uuid4().hex}", asyncio.Event()
+    name = f"a{uuid4().hex}"
+    may_continue = asyncio.Event()
     measure = partial(trace_messages, meter_provider=meters.provider)
     app = App(name, broker=broker, on_system=measure)
     orders = app.topic(name, value_type=int)
@@ -237,17 +240,17 @@ async def test_the_lag_of_a_stream_agent_is_measured(meters: Meters, broker: Any
     @app.agent(orders)
     async def billing(stream: Any) -> None:
         async for _ in stream:
-            await may_go_on.wait()
+            await may_continue.wait()
 
     await app.start()
     try:
         for number in range(3):
             await orders.send(value=number)
         await meters.until("group.lag", {f"{name} {name} {billing.group}": 3})
-        may_go_on.set()
+        may_continue.set()
         await meters.until("group.lag", {f"{name} {name} {billing.group}": 0})
     finally:
-        may_go_on.set()
+        may_continue.set()
         await app.stop()
 
 
@@ -257,7 +260,8 @@ async def test_a_figure_that_cannot_be_read_is_left_out_with_one_warning(
     async def lost(*_: object) -> None:
         raise ConnectionError
 
-    async with ActorSystem("s", broker=(broker := MemoryBroker())) as system:
+    broker = MemoryBroker()
+    async with ActorSystem("s", broker=broker) as system:
         trace_messages(system, meter_provider=meters.provider)
         async with system.messages(Subscription(topic("t", int), group="g")):
             await meters.until("group.lag", {"s t g": 0})

@@ -389,7 +389,7 @@ def test_a_raising_on_restart_fails_the_restart(world: World) -> None:
 async def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(system: ActorSystem) -> None:
     log: list[str] = []
 
-    class Patient(Middleware):
+    class SlowToStart(Middleware):
         async def on_started(self, ref: ActorRef[Any]) -> None:
             ref.tell_nowait(Say("early"))
             await asyncio.sleep(2)
@@ -401,7 +401,7 @@ async def test_a_hook_may_wait_and_nothing_is_handled_meanwhile(system: ActorSys
 
     for mailbox in (None, MemoryMailbox(5)):
         log.clear()
-        ref = await system.spawn(Echo, middlewares=[Patient()], mailbox=mailbox)
+        ref = await system.spawn(Echo, middlewares=[SlowToStart()], mailbox=mailbox)
         await asyncio.sleep(1)
         assert await ref.ask(Say("hi")) == ["early", "hi"]
         assert log == ["ready", "early", "hi"]

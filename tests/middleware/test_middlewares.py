@@ -163,7 +163,9 @@ async def test_a_schedule_with_chance_and_time_is_asked_as_in_a_program(
     assert all(isinstance(each, ConnectionError) for each in seen)
 
 
-async def test_nothing_is_tried_again_for_an_asker_who_has_given_up(system: ActorSystem) -> None:
+async def test_nothing_is_tried_again_after_the_deadline_or_a_cancellation(
+    system: ActorSystem,
+) -> None:
     ref = await system.spawn(Worker, middlewares=[RetryMiddleware(spaced(2))])
     with pytest.raises(ConnectionError):
         await ref.ask(Job(failures=99), timeout=5)
@@ -233,10 +235,10 @@ async def test_the_memory_of_keys_has_a_bound_and_ends_with_the_actor(system: Ac
     for key in ("a", "c", "b"):
         await ref.ask(Job(key), options=keyed(key))
     assert names() == ["a", "b", "c", "b"]
-    assert len(inside(retry)._memories) == 1
+    assert len(inside(retry)._keys_by_actor) == 1
     await ref.stop()
     await ref.join()
-    assert not inside(retry)._memories
+    assert not inside(retry)._keys_by_actor
     forgetful = RetryMiddleware(recurs(1), remember=0)
     ref = await system.spawn(Worker, middlewares=[forgetful])
     CALLS.clear()
@@ -284,14 +286,17 @@ async def test_a_stream_is_tried_again_only_before_its_first_item(system: ActorS
     with pytest.raises(ConnectionError, match="after"):
         await anext(items)
     whole: ActorRef[Any] = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
-    assert (first, await whole.ask(Count())) == (1, [1, 2])
+    assert first == 1
+    assert await whole.ask(Count()) == [1, 2]
 
 
 async def test_a_stream_is_not_remembered(system: ActorSystem) -> None:
     ref = await system.spawn(Flaky, middlewares=[RetryMiddleware(recurs(5))])
     whole = await ref.ask(Count(), options=keyed("k"))
     items = [item async for item in ref.ask_stream(Count(), options=keyed("k"))]
-    assert (whole, items, await ref.ask(Count(), options=keyed("k"))) == ([1, 2], [1, 2], [1, 2])
+    assert whole == [1, 2]
+    assert items == [1, 2]
+    assert await ref.ask(Count(), options=keyed("k")) == [1, 2]
 
 
 async def test_a_message_set_aside_is_not_remembered_as_done(system: ActorSystem) -> None:
@@ -322,7 +327,8 @@ async def test_durations_are_measured_by_actor_and_type(system: ActorSystem) -> 
     await other.ask(Open())
     assert set(before) == {"/one", "/other"}
     jobs = before["/one"][Job]
-    assert (jobs.count, jobs.failed) == (6, 1)
+    assert jobs.count == 6
+    assert jobs.failed == 1
     assert jobs.total == pytest.approx(110, abs=1)
     assert jobs.mean == pytest.approx(110 / 6, abs=0.5)
     assert jobs.longest == pytest.approx(90, abs=0.5)
@@ -401,7 +407,7 @@ async def test_excess_is_dropped_if_so_wished(system: ActorSystem) -> None:
     await ref.stop()
     await ref.join()
     assert names() == ["a", "b", "e"]
-    assert [letter.message.name for letter in system.dead_letters] == ["d"]
+    assert [dead_letter.message.name for dead_letter in system.dead_letters] == ["d"]
 
 
 async def test_one_whose_turn_comes_after_its_deadline_is_dropped_at_once(
@@ -415,7 +421,7 @@ async def test_one_whose_turn_comes_after_its_deadline_is_dropped_at_once(
     assert pauses() == pytest.approx([10], abs=0.5)
 
 
-async def test_a_turn_that_is_given_up_is_anothers(system: ActorSystem) -> None:
+async def test_the_turn_of_a_cancelled_message_goes_to_another(system: ActorSystem) -> None:
     ref = await system.spawn(Worker, middlewares=[RateLimitMiddleware(0.1)])
     await ref.ask(Job("a"))
     token = CancellationToken()

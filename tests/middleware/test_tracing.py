@@ -188,7 +188,7 @@ class Reader(Actor[str]):
         return baggage.get_baggage(message)
 
 
-def test_a_trace_goes_on_from_headers_and_with_its_baggage(world: World) -> None:
+def test_a_trace_continues_from_headers_and_with_its_baggage(world: World) -> None:
     traced = Traced()
 
     async def body(system: ActorSystem) -> list[Any]:

@@ -1,4 +1,4 @@
-"""A trace goes on through brokers, hosts and durable runs."""
+"""A trace continues through brokers, hosts and durable runs."""
 
 from __future__ import annotations
 
@@ -42,20 +42,21 @@ def connect(request: pytest.FixtureRequest) -> Callable[[], Any]:
     if request.param == "memory":
         shared = MemoryBroker()
         return lambda: shared
-    server, prefix = request.getfixturevalue(f"{request.param}_server"), new_prefix()
+    server = request.getfixturevalue(f"{request.param}_server")
+    prefix = new_prefix()
     if request.param == "redis":
         return lambda: RedisBroker(server.url, prefix=prefix)
     return lambda: KafkaBroker(server.address)
 
 
 async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callable[[], Any]) -> None:
-    traced, name, headers = Traced(), new_name(), list[Any]()
+    traced = Traced()
+    name = new_name()
+    headers = list[Any]()
     broker = connect()
     app = App(name, broker=connect(), on_system=lambda it: trace_messages(it, traced.provider))
-    orders, bills = (
-        app.topic(f"{name}-orders", value_type=str),
-        app.topic(f"{name}-bills", value_type=str),
-    )
+    orders = app.topic(f"{name}-orders", value_type=str)
+    bills = app.topic(f"{name}-bills", value_type=str)
 
     @app.agent(orders)
     async def bill(stream: Any) -> None:
@@ -95,7 +96,8 @@ class Echo(Actor[str]):
 
 
 async def test_asks_through_redis_continue_the_trace(redis_server: RedisServer) -> None:
-    traced, prefix = Traced(), new_prefix()
+    traced = Traced()
+    prefix = new_prefix()
     ours, theirs = (RedisBroker(redis_server.url, prefix=prefix) for _ in range(2))
     async with ActorSystem("web", broker=ours) as web, ActorSystem("shop", broker=theirs) as shop:
         trace_messages(web, traced.provider)
@@ -154,7 +156,8 @@ if __name__ == "__main__":
 
 @pytest.mark.slow
 def test_the_trace_goes_to_a_host_and_back(tmp_path: Path) -> None:
-    (script := tmp_path / "script.py").write_text(HOSTED)
+    script = tmp_path / "script.py"
+    script.write_text(HOSTED)
     printed = subprocess.check_output([sys.executable, script], text=True, timeout=120)
     rows = [line.split(" ", 2) for line in printed.splitlines()]
     names = {number: name for number, _, name in rows}
@@ -189,7 +192,9 @@ def checkout() -> Do[Any]:
 async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
     engine: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    traced, run, where = Traced(), new_name(), str(tmp_path / "shop.db")
+    traced = Traced()
+    run = new_name()
+    where = str(tmp_path / "shop.db")
     if engine == "temporal":
         where = request.getfixturevalue("temporal_server").new_url()
     async with ActorSystem(propagate=[REQUEST]) as system:
@@ -201,7 +206,8 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
             await until(lambda: any(span.name == "before" for span in traced.spans))
             while "signal" not in str((await durable.status(run)).waits):  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
-            system.dump(text := io.StringIO())
+            text = io.StringIO()
+            system.dump(text)
             assert f"the run {run!r} waits for signal approved for " in text.getvalue()
     assert ("run checkout", "UNSET", "abandoned") in traced.outcomes()
     REQUEST.set("unset")
@@ -213,7 +219,8 @@ async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
             assert await durable.check() == {}
     if engine == "temporal":
         await replay(where, [run])
-    assert (seen, is_recording) == ("r-1" if engine == "sqlite" else "unset", [True])
+    assert seen == ("r-1" if engine == "sqlite" else "unset")
+    assert is_recording == [True]
     assert traced.paths() == [
         "request > start checkout > after > call charge",
         "request > start checkout > run checkout > before > attempt > call reserve",
