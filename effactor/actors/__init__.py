@@ -28,17 +28,8 @@ from effactor.actors._envelope import (
     SendOptions,
 )
 from effactor.actors._handler import handler
-from effactor.actors._mailboxes import (
-    FastMailbox,
-    Full,
-    Inbox,
-    Mailbox,
-    MemoryMailbox,
-    Order,
-    Overflow,
-    Queued,
-    ThreadedMailbox,
-)
+from effactor.actors._mailbox_order import Full, Inbox, Overflow, Queued
+from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, Order, ThreadedMailbox
 from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._pool import Pool, pool
 from effactor.actors._ref import ActorRef, ReplyIterator

@@ -12,6 +12,7 @@ from typing import (
     Literal,
     Protocol,
     TypeAlias,
+    cast,
     overload,
 )
 
@@ -174,7 +175,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
 
 
 _INHERITED: Final[Any] = object()
-"""Stands for an option of a class that is as in its base class."""
+"""The default of a class option: the class inherits the option from its base class."""
 
 
 class HasContext(Protocol):
@@ -203,7 +204,7 @@ class Actor(Generic[M_contra]):
     # `super().__init__()`.
     __slots__ = ("_cell",)
 
-    # Tells the hooks of this class, which do nothing, from a subclass's own.
+    # Marks this class, so that its hooks, which do nothing, do not count as overridden.
     __effactor_root__: ClassVar[bool] = True
 
     keep_children: ClassVar[bool] = False
@@ -248,15 +249,15 @@ class Actor(Generic[M_contra]):
             kwargs: Arguments for other base classes.
         """
         super().__init_subclass__(**kwargs)
-        options: Any = {
+        options = {
             "mailbox": mailbox,
             "middlewares": middlewares,
             "dispatcher": dispatcher,
             "reentrant": reentrant,
             "concurrency": concurrency,
         }
-        said: Any = {name: value for name, value in options.items() if value is not _INHERITED}
-        declared = props(cls.__qualname__, said)
+        given = {name: value for name, value in options.items() if value is not _INHERITED}
+        declared = props(cls.__qualname__, cast("SpawnOptions", given))
         if declared is not DEFAULT:
             cls.__effactor_props__ = declared.over(cls.__effactor_props__)
         if persistent is not _INHERITED:
@@ -275,7 +276,7 @@ class Actor(Generic[M_contra]):
         try:
             return self._cell.context
         except AttributeError:
-            if hasattr(self, "_cell"):
+            if hasattr(self, "_cell"):  # then the error has another cause
                 raise
             raise RuntimeError(
                 f"{type(self).__name__} has no context yet: the actor is not spawned, or __init__ "
@@ -347,11 +348,11 @@ class Actor(Generic[M_contra]):
         Raises:
             ActorNotFound: If no actor has the path.
         """
-        context: Any = self.context
-        # A wrong target is rejected there, too.
-        if callable(target) or not (isinstance(target, str) or hasattr(target, "incarnation")):
-            return context.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
-        return context.system.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
+        context = self.context
+        if isinstance(target, (str, ActorRef)):
+            return context.system.ask(target, message, timeout=timeout, options=options)  # type: ignore[no-any-return]
+        # The context starts a child for a class or a factory, and rejects any other target.
+        return context.ask(target, message, timeout=timeout, options=options)
 
     def tell(
         self, target: Target[M] | str, message: M, *, options: SendOptions | None = None
@@ -506,7 +507,8 @@ Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
 
 
 def _check_persistent(cls: type[Actor[Any]]) -> None:
-    name, where = cls.__effactor_persistent__, cls.__qualname__
+    name = cls.__effactor_persistent__
+    where = cls.__qualname__
     check_type(where, "persistent", name, str, 'a name such as "card"')
     if not is_name(name):
         raise ValueError(f"{where}: persistent must be a name without / and #, got {name!r}")

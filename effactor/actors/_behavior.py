@@ -16,8 +16,7 @@ import types
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property, wraps
-from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Never
 
 from effactor._quoting import quoted
 from effactor.actors._handler import topics_of
@@ -32,7 +31,7 @@ Method = Callable[..., Any]
 """A handler or a guard: it is called with the actor and the message."""
 Priorities = Mapping[type[Any], int]
 
-_NAMES = frozenset({"context", "message"})
+_ENVELOPE_NAMES: Final = frozenset({"context", "message"})
 
 
 def reads_envelopes(cls: type[Any]) -> bool:
@@ -45,9 +44,13 @@ def reads_envelopes(cls: type[Any]) -> bool:
     stated = getattr(cls, "envelopes", None)
     if stated is not None:
         return bool(stated)
-    bases = takewhile(lambda base: "__effactor_root__" not in vars(base), cls.__mro__)
-    methods = (value for base in bases for value in vars(base).values())
-    return any(names >= _NAMES for method in methods for names in _names(method))
+    for base in cls.__mro__:
+        if "__effactor_root__" in vars(base):
+            break
+        for method in vars(base).values():
+            if any(names >= _ENVELOPE_NAMES for names in _names(method)):
+                return True
+    return False
 
 
 def _names(value: Any) -> Iterator[set[str]]:
@@ -58,18 +61,20 @@ def _names(value: Any) -> Iterator[set[str]]:
     elif isinstance(value, cached_property):
         function = value.func
     while function is not None:
-        guard = getattr(getattr(function, "__effactor_handles__", None), "when", None)
-        for each in (function, guard):
-            if isinstance(code := getattr(each, "__code__", None), types.CodeType):
-                yield set(_of_code(code))
+        mark = getattr(function, "__effactor_handles__", None)
+        guard = getattr(mark, "when", None)
+        for inspected in (function, guard):
+            code = getattr(inspected, "__code__", None)
+            if isinstance(code, types.CodeType):
+                yield set(_names_in(code))
         function = getattr(function, "__wrapped__", None)
 
 
-def _of_code(code: types.CodeType) -> Iterator[str]:
+def _names_in(code: types.CodeType) -> Iterator[str]:
     yield from code.co_names
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            yield from _of_code(constant)
+            yield from _names_in(constant)
 
 
 class NoGuardHolds(Exception):
@@ -103,7 +108,7 @@ Rules = dict[type[Any], tuple[Rule, ...]]
 """The handlers of each type in the order they are tried; only the last may lack a guard."""
 
 
-_NEW: Final[Any] = object.__new__
+_OBJECT_NEW: Final[object] = object.__new__
 
 
 class Behavior:
@@ -157,24 +162,24 @@ class Behavior:
             not self.has_started
             and not self.subscribes
             and not self.needs_configuration
-            # What these make is new, and of this class.
+            # A metaclass or a `__new__` could return an old instance, or one of another class.
             and type(cls) is type
-            and cls.__new__ is _NEW
+            and cls.__new__ is _OBJECT_NEW
         )
         self.becomings: dict[tuple[Method, ...], Behavior] = {}
         self._fill(rules, priorities, _overridden(cls, "on_receive"))
 
     def _fill(self, rules: Rules, priorities: Priorities, catch_all: Method | None) -> None:
         self._rules = rules
-        self._stated = dict(priorities)
-        self._priorities: dict[type[Any], int] = {}
+        self._stated_priorities = dict(priorities)
+        self._priorities: dict[type[Any], int] = {}  # the results of `priority_of`
         self.every: dict[type[Any], Method] = {}
         self.plain: dict[type[Any], Method] = {}
         self.coroutine: dict[type[Any], Method] = {}
         self.generators: dict[type[Any], Method] = {}
         self.catch_all: Method | None = catch_all
         self.catch_all_is_coroutine: bool = inspect.iscoroutinefunction(catch_all)
-        self.names: tuple[str, ...] = tuple(t.__name__ for t in rules)
+        self.names: tuple[str, ...] = tuple(message_type.__name__ for message_type in rules)
         for message_type in rules:
             self.resolve(message_type)
 
@@ -186,7 +191,7 @@ class Behavior:
         """
         other = copy.copy(self)
         other.becomings = {}
-        other._fill(rules, {**self._stated, **priorities}, None)  # noqa: SLF001
+        other._fill(rules, {**self._stated_priorities, **priorities}, None)  # noqa: SLF001
         return other
 
     @property
@@ -211,11 +216,14 @@ class Behavior:
         if not chain:
             return False
         if any(rule.streams for rule in chain):
-            streams = [(r.when, r.function if r.streams else _no_stream) for r in chain]
-            self.generators[message_type] = _first(streams)
-        function = _first([(r.when, _collected(r)) for r in chain])
-        table = self.coroutine if inspect.iscoroutinefunction(function) else self.plain
-        table[message_type] = self.every[message_type] = function
+            streaming = [rule if rule.streams else Rule(_no_stream, rule.when) for rule in chain]
+            self.generators[message_type] = _dispatching(streaming)
+        function = _dispatching([Rule(_collected(rule), rule.when) for rule in chain])
+        self.every[message_type] = function
+        if inspect.iscoroutinefunction(function):
+            self.coroutine[message_type] = function
+        else:
+            self.plain[message_type] = function
         return True
 
     def priority_of(self, message_type: type[Any]) -> int:
@@ -225,34 +233,38 @@ class Behavior:
             What a handler or `Actor[...]` states for the type, else for the nearest of its
             base classes; 0 if nothing does.
         """
-        found = self._priorities.get(message_type)
-        if found is None:
-            stated = self._stated
-            found = next((stated[base] for base in message_type.__mro__ if base in stated), 0)
-            self._priorities[message_type] = found
-        return found
+        priority = self._priorities.get(message_type)
+        if priority is None:
+            stated = self._stated_priorities
+            priority = next((stated[base] for base in message_type.__mro__ if base in stated), 0)
+            self._priorities[message_type] = priority
+        return priority
 
 
 def _overridden(cls: type[Any], name: str) -> Method | None:
-    own = next((vars(base) for base in cls.__mro__ if name in vars(base)), None)
-    return None if own is None or "__effactor_root__" in own else own[name]
+    """Return a hook of a class of actors; None if it has only that of `Actor`."""
+    for base in cls.__mro__:
+        attributes = vars(base)
+        if name in attributes:
+            return None if "__effactor_root__" in attributes else attributes[name]
+    return None
 
 
-def _first(choices: list[tuple[Method | None, Method]]) -> Method:
-    """Make one function of several: it calls the first whose guard holds."""
-    if len(choices) == 1 and choices[0][0] is None:
-        return choices[0][1]
+def _dispatching(rules: list[Rule]) -> Method:
+    """Return one function that calls the first of the handlers whose guard holds."""
+    if len(rules) == 1 and rules[0].when is None:
+        return rules[0].function
 
-    def dispatch(actor: Any, message: Any) -> Any:
-        for when, function in choices:
-            if when is None or _holds(when(actor, message), when):
-                return function(actor, message)
+    def dispatch(actor: object, message: object) -> object:
+        for rule in rules:
+            if rule.when is None or _holds(rule.when(actor, message), rule.when):
+                return rule.function(actor, message)
         raise NoGuardHolds
 
     return dispatch
 
 
-def _holds(answer: Any, when: Method) -> bool:
+def _holds(answer: object, when: Method) -> bool:
     if answer is True or answer is False:
         return answer
     if isinstance(answer, types.CoroutineType):
@@ -273,12 +285,12 @@ def _collected(rule: Rule) -> Method:
     generate = rule.function
 
     @wraps(generate)
-    async def collected(actor: Any, message: Any) -> list[Any]:
+    async def collected(actor: object, message: object) -> list[object]:
         # Whatever ends this early is raised inside of the generator, which closes it.
         return [item async for item in generate(actor, message)]
 
     return collected
 
 
-def _no_stream(_actor: Any, _message: Any) -> Any:
+def _no_stream(_actor: object, _message: object) -> Never:
     raise NoGuardHolds

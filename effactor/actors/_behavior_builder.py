@@ -14,25 +14,25 @@ from typing import TYPE_CHECKING, Any
 
 from effactor._quoting import class_of, quoted
 from effactor._type_hints import substitute
-from effactor.actors._behavior import Behavior, Rule, Rules
-from effactor.actors._handler import (
+from effactor.actors._annotations import (
+    MessageType,
+    MessageTypes,
     annotated_types,
     check_reply,
-    completed,
     evaluate,
-    marked,
     message_parameter,
-    refuse_generator,
     signature,
     text,
     with_priorities,
 )
+from effactor.actors._behavior import Behavior, Rule, Rules
+from effactor.actors._handler import completed, marked, refuse_generator
 from effactor.actors._message import Terminated
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from effactor.actors._handler import Mark
+    from effactor.actors._handler import HandlerMark
 
 
 _BEHAVIOR = "__effactor_behavior__"
@@ -52,64 +52,65 @@ def behavior_of(cls: type[Any]) -> Behavior:
     annotation = _message_annotation(cls)
     is_open = annotation is Any or isinstance(annotation, typing.TypeVar)
     where = f"{cls.__qualname__}: Actor[...]"
-    declared = [] if is_open else list(with_priorities(where, annotation))
+    declared: MessageTypes = () if is_open else tuple(with_priorities(where, annotation))
     priorities = {message: priority for message, priority in declared if priority is not None}
     for base in reversed(cls.__mro__):
         for message_type, handlers in _own_handlers(base).items():
-            own: list[Rule] = []
+            base_rules: list[Rule] = []
             for name, mark in handlers.items():
                 # A subclass that overrides the method without decorating it again
                 # means the override; one that decorates it names its messages anew.
-                owner = next(c for c in cls.__mro__ if name in c.__dict__)
+                owner = next(ancestor for ancestor in cls.__mro__ if name in vars(ancestor))
                 method = owner.__dict__[name]
                 if owner is not base and (method is None or marked(method) is not None):
                     continue
                 if owner is cls or not hasattr(owner, _BEHAVIOR):
                     _check_method(owner, name, method)
                     check_reply(owner, name, method, message_type)
-                own.append(Rule.of(getattr(cls, name), mark.when))
-                priority = dict(mark.messages)[message_type]
+                base_rules.append(Rule.of(getattr(cls, name), mark.when))
+                priority = mark.priority_of(message_type)
                 if priority is not None:
                     priorities[message_type] = priority
-            if own:
+            if base_rules:
                 # Guards first; then the handler without one, or else those of the base classes.
-                guarded = [rule for rule in own if rule.when is not None]
-                last = [rule for rule in own if rule.when is None] or rules.get(message_type, ())
-                rules[message_type] = (*guarded, *last)
+                guarded = [rule for rule in base_rules if rule.when is not None]
+                unguarded = [rule for rule in base_rules if rule.when is None]
+                fallbacks = unguarded or rules.get(message_type, ())
+                rules[message_type] = (*guarded, *fallbacks)
     if "on_receive" in cls.__dict__:
         _check_method(cls, "on_receive", cls.__dict__["on_receive"])
     behavior = Behavior(rules, cls, annotation, priorities)
     if declared:
         behavior.declared = tuple(dict(declared))
-        _check_declared(cls, dict(declared), behavior, rules)
+        _check_declared(cls, behavior.declared, behavior, rules)
     return behavior
 
 
-def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, Mark]]:
-    """List the handlers that stand in a class itself, by type and name."""
-    found: dict[type[Any], dict[str, Mark]] = {}
+def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, HandlerMark]]:
+    """List the handlers that a class itself defines, by type and name."""
+    handlers: dict[type[Any], dict[str, HandlerMark]] = {}
     for name, function in cls.__dict__.items():
         if marked(function) is None:
             continue
         _check_method(cls, name, function)
         mark = completed(cls, name, function)
         for message_type, priority in mark.messages:
-            others = found.setdefault(message_type, {})
-            for other, its in others.items():
-                if mark.when is None and its.when is None:
+            others = handlers.setdefault(message_type, {})
+            for other, other_mark in others.items():
+                if mark.when is None and other_mark.when is None:
                     raise TypeError(
                         f"{cls.__qualname__}: {other} and {name} both handle "
                         f"{message_type.__name__}; a second handler for a message type needs a "
                         "guard, @handler(when=...)"
                     )
-                stated = dict(its.messages)[message_type]
+                stated = other_mark.priority_of(message_type)
                 if None not in {priority, stated} and priority != stated:
                     raise TypeError(
                         f"{cls.__qualname__}: {other} and {name} state the priorities {stated} "
                         f"and {priority} of {message_type.__name__}; a type has one priority"
                     )
             others[name] = mark
-    return found
+    return handlers
 
 
 def _check_method(cls: type[Any], name: str, function: Any) -> None:
@@ -129,9 +130,14 @@ def refuse_more(
     where: str, parameters: list[inspect.Parameter], message: inspect.Parameter
 ) -> None:
     """Check that a handler requires no other arguments than the message."""
-    optional = {message.VAR_POSITIONAL, message.VAR_KEYWORD}
-    required = (p.name for p in parameters if p.default is p.empty and p.kind not in optional)
-    more = [name for name in required if name != message.name]
+    variadic = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD}
+    more = [
+        parameter.name
+        for parameter in parameters
+        if parameter.name != message.name
+        and parameter.default is parameter.empty
+        and parameter.kind not in variadic
+    ]
     if more:
         raise TypeError(
             f"{where}: a handler gets only the message, but this one also requires "
@@ -157,20 +163,23 @@ def _message_annotation(cls: type[Any]) -> Any:
                 f"{cls.__qualname__}: cannot evaluate Actor[{text(given[0])}] ({error}); define "
                 "the messages before the actor, and import them at run time"
             ) from None
-    tables = (vars(base)[_BEHAVIOR] for base in cls.__mro__[1:] if _BEHAVIOR in vars(base))
-    return next((table.annotation for table in tables), Any)
+    for base in cls.__mro__[1:]:
+        if _BEHAVIOR in vars(base):
+            return vars(base)[_BEHAVIOR].annotation
+    return Any
 
 
 def _check_declared(
     cls: type[Any], messages: Iterable[type[Any]], behavior: Behavior, rules: Rules
 ) -> None:
     """Check that the handlers and the messages in `Actor[...]` match."""
-    names = " | ".join(m.__name__ for m in messages)
-    for message_type, its in rules.items():
+    names = " | ".join(message.__name__ for message in messages)
+    for message_type, type_rules in rules.items():
         if issubclass(message_type, Terminated):
             continue  # the runtime sends it to watchers, so actors need not declare it
         if not any(_related(message_type, message) for message in messages):
-            name = getattr(its[0].function, "__name__", None) or quoted(its[0].function)
+            function = type_rules[0].function
+            name = getattr(function, "__name__", None) or quoted(function)
             raise TypeError(
                 f"{cls.__qualname__}.{name} handles {message_type.__name__}, which Actor[{names}] "
                 f"does not declare; write Actor[{names} | {message_type.__name__}]"
@@ -197,8 +206,6 @@ def _related(one: type[Any], other: type[Any]) -> bool:
 
 _TAKES = "__effactor_takes__"
 
-Taken = tuple[tuple[type[Any], int | None], ...]
-
 
 def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
     """Check the handlers given to `become`.
@@ -212,43 +219,48 @@ def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:
             "become: needs at least one handler, such as self.locked; unbecome() goes back to "
             "the handlers of the class"
         )
-    takers: dict[type[Any], str] = {}
+    unguarded: dict[type[Any], str] = {}  # the name of the handler of each type
     for handler in handlers:
-        name, messages = _name(handler), taken(handler)
-        for message_type, _ in messages if _guard(handler) is None else ():
-            if other := takers.get(message_type):
+        name = _name(handler)
+        messages = taken(handler)
+        if _guard(handler) is not None:
+            continue
+        for message_type, _ in messages:
+            other = unguarded.get(message_type)
+            if other is not None:
                 which = "all other messages" if message_type is object else message_type.__name__
                 raise TypeError(f"become: {other} and {name} both handle {which}; leave one out")
-            takers[message_type] = name
+            unguarded[message_type] = name
 
 
-def taken(handler: Callable[[Any], Any]) -> Taken:
+def taken(handler: Callable[[Any], Any]) -> MessageTypes:
     """Return the types of messages that a handler takes, each with its priority or None.
 
     Returns:
         What `@handler` notes if it is marked, else what its annotation says; `object`,
         which is every message, if there is none.
     """
-    source: Any = _source(handler)
-    noted: Taken | None = getattr(source, _TAKES, None)
-    if noted is not None and isinstance(handler, types.MethodType):
-        return noted
-    found = _taken(handler, source)
+    source = _source(handler)
+    cached: MessageTypes | None = getattr(source, _TAKES, None)
+    if cached is not None and isinstance(handler, types.MethodType):
+        return cached
+    messages = _taken(handler, source)
     if isinstance(source, types.FunctionType) and isinstance(handler, types.MethodType):
-        # Noted, because names may be out of reach later, and reading them takes time.
-        setattr(source, _TAKES, found)
-    return found
+        # Cached, because evaluating an annotation is slow, and its names may be gone later.
+        setattr(source, _TAKES, messages)
+    return messages
 
 
-def _taken(handler: Any, source: Any) -> Taken:
+def _taken(handler: Any, source: Any) -> MessageTypes:
     if not callable(handler):
         raise TypeError(f"become: expected a handler such as self.locked, got {quoted(handler)}")
-    name, owner = _name(handler), _owner(handler)
+    name = _name(handler)
+    owner = _owner(handler)
     if isinstance(handler, type):
         raise TypeError(f"become: expected a handler such as self.locked, got the class {name}")
     refuse_generator(name, source)
     if marked(source) is not None:
-        found = completed(owner, source.__name__, source).messages
+        messages = completed(owner, source.__name__, source).messages
     else:
         try:
             parameters = list(signature(handler).parameters.values())
@@ -256,38 +268,42 @@ def _taken(handler: Any, source: Any) -> Taken:
             raise TypeError(
                 f"become: {name} has no readable signature; write lambda message: {name}(...)"
             ) from None
-        kinds = {inspect.Parameter.KEYWORD_ONLY, inspect.Parameter.VAR_KEYWORD}
-        message = next((p for p in parameters if p.kind not in kinds), None)
+        keyword_kinds = {inspect.Parameter.KEYWORD_ONLY, inspect.Parameter.VAR_KEYWORD}
+        message = next(
+            (parameter for parameter in parameters if parameter.kind not in keyword_kinds), None
+        )
         if message is None:
-            short = names_of((handler,))[0]
+            [short] = names_of((handler,))
             raise TypeError(f"become: {name} takes no message; write def {short}(self, message: M)")
         refuse_more(f"become: {name}", parameters, message)
-        is_bare = message.annotation is message.empty
-        found = ((object, None),) if is_bare else annotated_types(name, owner, source, message)
-    for message_type, _ in found:
+        if message.annotation is message.empty:
+            messages = (MessageType(object, None),)
+        else:
+            messages = annotated_types(name, owner, source, message)
+    for message_type, _ in messages:
         check_reply(owner, getattr(source, "__name__", name), source, message_type)
-    return found
+    return messages
 
 
-def becoming(own: Behavior, actor: Any, handlers: tuple[Callable[[Any], Any], ...]) -> Behavior:
+def becoming(own: Behavior, actor: object, handlers: tuple[Callable[[Any], Any], ...]) -> Behavior:
     """Make the behaviour of an actor that takes on *handlers*.
 
     Returns:
         The behaviour; one for all actors of the class if the handlers are its methods.
     """
-    key = tuple(_source(handler) for handler in handlers)
-    shared = all(
+    sources = tuple(_source(handler) for handler in handlers)
+    is_shared = all(
         isinstance(handler, types.MethodType)
         and handler.__self__ is actor
         and getattr(class_of(actor), source.__name__, None) is source
-        for handler, source in zip(handlers, key, strict=True)
+        for handler, source in zip(handlers, sources, strict=True)
     )
-    if shared and (known := own.becomings.get(key)) is not None:
-        return known
+    if is_shared and sources in own.becomings:
+        return own.becomings[sources]
     guarded: Rules = {}
     unguarded: Rules = {}
     priorities: dict[type[Any], int] = {}
-    for handler, source in zip(handlers, key, strict=True):
+    for handler, source in zip(handlers, sources, strict=True):
         when = _guard(handler)
         rule = Rule(_with_self(handler, actor), when, inspect.isasyncgenfunction(source))
         rules = unguarded if when is None else guarded
@@ -295,27 +311,30 @@ def becoming(own: Behavior, actor: Any, handlers: tuple[Callable[[Any], Any], ..
             rules[message_type] = (*rules.get(message_type, ()), rule)
             if priority is not None:
                 priorities[message_type] = priority
-    order = dict.fromkeys((*guarded, *unguarded))
-    joined = {t: (*guarded.get(t, ()), *unguarded.get(t, ())) for t in order}
+    joined = dict(guarded)
+    for message_type, last_rules in unguarded.items():
+        joined[message_type] = (*guarded.get(message_type, ()), *last_rules)
     behavior = own.replaced(joined, priorities)
-    if shared:
-        own.becomings[key] = behavior
+    if is_shared:
+        own.becomings[sources] = behavior
     return behavior
 
 
-def _with_self(handler: Any, actor: Any) -> Callable[[Any, Any], Any]:
+def _with_self(handler: Callable[[Any], Any], actor: object) -> Callable[[Any, Any], Any]:
     """Make a function of the actor and the message, as tables hold them."""
     if isinstance(handler, types.MethodType) and handler.__self__ is actor:
         return handler.__func__
 
-    def call(_actor: Any, message: Any) -> Any:
+    def call(_actor: object, message: object) -> object:
         return handler(message)
 
     return call
 
 
-def _guard(handler: Any) -> Callable[..., Any] | None:
-    mark = marked(_source(handler)) if isinstance(handler, types.MethodType) else None
+def _guard(handler: object) -> Callable[..., Any] | None:
+    if not isinstance(handler, types.MethodType):
+        return None
+    mark = marked(_source(handler))
     return None if mark is None else mark.when
 
 
@@ -330,14 +349,17 @@ def _source(handler: Any) -> Any:
     return handler
 
 
-def _owner(handler: Any) -> type[Any]:
+def _owner(handler: object) -> type[Any]:
     """Return the class in whose body a handler stands, for names that are local to it."""
     source = _source(handler)
     cls: type[Any] = class_of(getattr(handler, "__self__", handler))
-    return next((c for c in cls.__mro__ if any(v is source for v in vars(c).values())), cls)
+    for base in cls.__mro__:
+        if any(value is source for value in vars(base).values()):
+            return base
+    return cls
 
 
-def _name(handler: Any) -> str:
+def _name(handler: object) -> str:
     return str(getattr(_source(handler), "__qualname__", None) or quoted(handler))
 
 

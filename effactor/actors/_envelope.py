@@ -1,4 +1,7 @@
-"""What travels with a message, and the `Middleware` that sees it on its way to the handler."""
+"""What travels with a message: its `Envelope`, `SendOptions` and `CancellationToken`.
+
+`Middleware`, which sees the envelope on the way to the handler, is here too.
+"""
 
 from __future__ import annotations
 
@@ -43,13 +46,13 @@ class CancellationToken:
         """Create a token. If the parent is cancelled, the new token is cancelled, too."""
         optional = CancellationToken | None
         check_type("CancellationToken", "parent", parent, optional, "a CancellationToken")
-        # Ordered, because taking the first of a dict is slow where many have been taken.
+        # In a plain dict, finding the first entry becomes slow after many have been removed.
         self._callbacks: OrderedDict[object, Callable[[], object]] = OrderedDict()
         self._cancelled: bool = False
         self._reason: str = ""
         self._parent: CancellationToken | None = parent
-        # Linked only while there are callbacks: a parent that lives long must not keep
-        # all the children that it ever had.
+        # Removes this token's callback from its parent. That callback exists only while this token
+        # has callbacks, so that a long-lived parent does not keep all its children in memory.
         self._unlink: Callable[[], None] | None = None
 
     def _source(self) -> CancellationToken | None:
@@ -88,13 +91,14 @@ class CancellationToken:
         check_type("cancel", "reason", reason, str, "a string")
         if self.cancelled:
             return False
-        self._cancelled, self._reason = True, reason
+        self._cancelled = True
+        self._reason = reason
         self._call()
         return True
 
     def _call(self) -> None:
         """Call the callbacks, each once, with those that they add."""
-        self._unlink_if_idle(ended=True)
+        self._unlink_from_parent()
         errors: list[Exception] = []
         while self._callbacks:
             _, callback = self._callbacks.popitem(last=False)
@@ -124,15 +128,17 @@ class CancellationToken:
         if self._parent is not None and self._unlink is None:
             self._unlink = self._parent.on_cancel(self._call)
 
-        def take_out() -> None:
+        def remove_callback() -> None:
             self._callbacks.pop(key, None)
-            self._unlink_if_idle()
+            if not self._callbacks:
+                self._unlink_from_parent()
 
-        return take_out
+        return remove_callback
 
-    def _unlink_if_idle(self, *, ended: bool = False) -> None:
-        if self._unlink is not None and (ended or not self._callbacks):
-            unlink, self._unlink = self._unlink, None
+    def _unlink_from_parent(self) -> None:
+        unlink = self._unlink
+        if unlink is not None:
+            self._unlink = None
             unlink()
 
     def child(self) -> Self:
@@ -261,10 +267,10 @@ class SendOptions:
             if value == "":
                 raise ValueError(f"SendOptions: {name} must not be empty; use None to generate one")
         # A copy: what the sender changes later does not change the message.
-        object.__setattr__(self, "headers", _named(self.headers))
+        object.__setattr__(self, "headers", _copy_of_headers(self.headers))
         if self.priority is not None:
             check_priority("SendOptions", "priority", self.priority)
-        token: Any = self.cancellation
+        token: object = self.cancellation
         if token is not None and (isinstance(token, type) or not hasattr(token, "on_cancel")):
             hint = f"; write {token.__name__}()" if isinstance(token, type) else ""
             raise TypeError(
@@ -291,7 +297,7 @@ class Streaming(Asking, total=False):
     credits: int
 
 
-def _named(headers: Any) -> dict[str, Any]:
+def _copy_of_headers(headers: object) -> dict[str, Any]:
     """Check and copy headers."""
     if isinstance(headers, Mapping):
         copied: dict[Any, Any] = {**headers}

@@ -1,27 +1,27 @@
-"""`@handler`, which marks a method as the handler of a message type, and reading its annotations.
-
-An annotation may be text (`from __future__ import annotations`), and may name
-classes that are local to the function that defines the actor.
-"""
+"""`@handler`, which marks a method as the handler of a message type."""
 
 from __future__ import annotations
 
 import inspect
-import sys
 import types
 import typing
-from collections import ChainMap
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Annotated, Any, Final, Never, Protocol, overload
+from typing import TYPE_CHECKING, Any, Final, Never, Protocol, overload
 
 from typing_extensions import TypeVar
 
 from effactor._arguments import check_type
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor._type_hints import answer_of, fits, named, unaliased
-from effactor.actors._message import Priority, Request, check_priority, declared
+from effactor.actors._annotations import (
+    MessageType,
+    MessageTypes,
+    annotated_types,
+    message_parameter,
+    signature,
+)
+from effactor.actors._message import HandledMessage, check_priority
 from effactor.programs._program import Program
 from effactor.programs._typevars import E, M, R, T
 
@@ -39,7 +39,7 @@ _ABSENT: Final[Any] = object()
 
 
 @dataclass(frozen=True, slots=True)
-class Mark:
+class HandlerMark:
     """The data that `@handler` stores on a method.
 
     Attributes:
@@ -51,11 +51,15 @@ class Mark:
         topic: The topic whose messages it receives, or None.
     """
 
-    messages: tuple[tuple[type[Any], int | None], ...] = ()
+    messages: MessageTypes = ()
     named: type[Any] | None = None
     when: Callable[..., Any] | None = None
     priority: int | None = None
     topic: topics.Topic[Any] | None = None
+
+    def priority_of(self, message_type: type[Any]) -> int | None:
+        """Return the priority that is stated for one of its types, or None."""
+        return dict(self.messages)[message_type]
 
 
 class HandlerOf(Protocol[M, R, E]):
@@ -83,10 +87,10 @@ class PlainHandlerOf(Protocol[M]):
     def __call__(self, function: Callable[[S, M], R], /) -> Callable[[S, M], R]: ...
 
 
-# A class that is a `Request` is a class too: the overloads overlap, and the first wins.
+# A class that is a `HandledMessage` is a class too: the overloads overlap, and the first wins.
 @overload
 def handler(  # type: ignore[overload-overlap]
-    message_type: type[Request[M, R, E]],
+    message_type: type[HandledMessage[M, R, E]],
     /,
     *,
     when: Callable[[Any, M], bool] | None = None,
@@ -163,28 +167,32 @@ def handler(
         named = None if target is _ABSENT else target
 
         def mark(function: Fn) -> Fn:
-            _mark(function, Mark(named=named, when=when, priority=priority, topic=topic))
+            _mark(function, HandlerMark(named=named, when=when, priority=priority, topic=topic))
             return function
 
         return mark
     if callable(target):
-        _mark(target, Mark(when=when, priority=priority))
+        _mark(target, HandlerMark(when=when, priority=priority))
         return target
-    union = "; for a union write @handler without arguments and annotate the message"
-    hint = "" if origin is None else union
+    hint = ""
+    if origin is not None:
+        hint = "; for a union write @handler without arguments and annotate the message"
     raise TypeError(f"@handler: expected a method or a message class, got {quoted(target)}{hint}")
 
 
-def _mark(function: Any, mark: Mark) -> None:
+def _mark(function: object, mark: HandlerMark) -> None:
     refuse_generator(getattr(function, "__qualname__", None) or quoted(function), function)
     setattr(function, _MARK, mark)
 
 
-def _check_guard(when: Any) -> None:
+def _check_guard(when: Callable[..., object]) -> None:
     check_type("@handler", "when", when, Callable, "a function of the actor and the message")
     name = getattr(when, "__qualname__", None) or quoted(when)
-    kinds = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
-    if any(is_kind(when) for is_kind in kinds):
+    if (
+        inspect.iscoroutinefunction(when)
+        or inspect.isasyncgenfunction(when)
+        or inspect.isgeneratorfunction(when)
+    ):
         raise TypeError(
             f"@handler: the guard {name} must be a plain function that returns True or False; "
             "ask and await in the handler"
@@ -202,244 +210,71 @@ def _check_guard(when: Any) -> None:
         ) from None
 
 
-def refuse_generator(where: str, function: Any) -> None:
+def refuse_generator(where: str, function: object) -> None:
     """Reject a generator function that is not a do-block."""
     if inspect.isgeneratorfunction(function):
         raise TypeError(f"@handler: {where} is a generator function; put @program below @handler")
 
 
-def marked(function: Any) -> Mark | None:
+def marked(function: Any) -> HandlerMark | None:
     """Return what `@handler` noted on a function; None if it is not a handler."""
     if isinstance(function, staticmethod | classmethod):
         function = function.__wrapped__  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-    found: Mark | None = getattr(function, _MARK, None)
-    return found
+    mark: HandlerMark | None = getattr(function, _MARK, None)
+    return mark
 
 
-def completed(cls: type[Any], name: str, function: Any) -> Mark:
+def completed(cls: type[Any], name: str, function: Any) -> HandlerMark:
     """Return the mark of a handler, with its messages read from the annotation.
 
     Raises:
         TypeError: If the annotation does not say which messages it handles, or its
             priority is stated twice, differently.
     """
-    mark = marked(function) or Mark()
+    mark = marked(function) or HandlerMark()
     if not mark.messages:
         where = f"{cls.__qualname__}.{name}"
-        # Noted, because the names may be out of reach when a subclass is made.
-        mark = replace(mark, messages=tuple(_messages(where, cls, function, mark).items()))
+        # Stored, because the names in the annotation may be gone when a subclass is created.
+        mark = replace(mark, messages=_messages(where, cls, function, mark))
         setattr(function, _MARK, mark)
     return mark
 
 
-def _messages(where: str, cls: type[Any], function: Any, mark: Mark) -> dict[type[Any], int | None]:
+def _messages(where: str, cls: type[Any], function: Any, mark: HandlerMark) -> MessageTypes:
     if mark.named is None:
-        found = dict(annotated_types(where, cls, function, message_parameter(function)))
+        priorities = dict(annotated_types(where, cls, function, message_parameter(function)))
     else:
         try:
             stated = dict(annotated_types(where, cls, function, message_parameter(function)))
-        except Exception:  # the type is named: what stands there need not be evaluable
+        except Exception:  # `@handler` names the type, so the annotation need not be valid
             stated = {}
-        found = {mark.named: stated.get(mark.named)}
-    for message_type, priority in found.items():
+        priorities = {mark.named: stated.get(mark.named)}
+    for message_type, priority in priorities.items():
         if mark.priority is not None and priority not in {None, mark.priority}:
             raise TypeError(
                 f"@handler: {where} states the priority of {message_type.__name__} twice, "
                 f"{mark.priority} and {priority}; leave one of them out"
             )
-        found[message_type] = priority if mark.priority is None else mark.priority
+    if mark.priority is not None:
+        priorities = dict.fromkeys(priorities, mark.priority)
     if mark.topic is not None:
-        left = [each for each in mark.topic.classes if not issubclass(each, tuple(found))]
-        if left:
-            raise TypeError(
-                f"@handler: {where} does not handle {left[0].__name__}, which is a message of the "
-                f"topic {mark.topic.name!r}; it must take all of the topic's messages"
-            )
-    return found
+        for published in mark.topic.classes:
+            if not issubclass(published, tuple(priorities)):
+                raise TypeError(
+                    f"@handler: {where} does not handle {published.__name__}, which is a message "
+                    f"of the topic {mark.topic.name!r}; it must take all of the topic's messages"
+                )
+    return tuple(
+        MessageType(message_type, priority) for message_type, priority in priorities.items()
+    )
 
 
 def topics_of(cls: type[Any]) -> tuple[topics.Topic[Any], ...]:
     """List the topics that the handlers of a class name, those of its bases first."""
-    marks: dict[str, Mark] = {}
+    marks: dict[str, HandlerMark] = {}
     for base in reversed(cls.__mro__):
         for name, function in vars(base).items():
-            if (mark := marked(function)) is not None:
+            mark = marked(function)
+            if mark is not None:
                 marks[name] = mark
     return tuple(dict.fromkeys(mark.topic for mark in marks.values() if mark.topic is not None))
-
-
-def message_parameter(function: Any) -> inspect.Parameter | None:
-    """Return the parameter of a method that takes the message; None if there is none."""
-    parameters = list(signature(function).parameters.values())
-    positional = [p for p in parameters if p.kind in {p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD}]
-    if len(positional) > 1:
-        return positional[1]
-    return next((p for p in parameters if p.kind is p.VAR_POSITIONAL), None)
-
-
-def annotated_types(
-    where: str, cls: type[Any], function: Any, parameter: inspect.Parameter | None
-) -> tuple[tuple[type[Any], int | None], ...]:
-    """Return the types of messages in the annotation of a parameter, with their priorities.
-
-    Returns:
-        Pairs of a type and its priority, which may be None.
-    """
-    if parameter is None or parameter.annotation is parameter.empty:
-        of = f"{parameter.name!r}" if parameter is not None else "the message"
-        raise TypeError(
-            f"@handler: {where} does not say which message it handles; annotate "
-            f"{of}, or write @handler(MessageType)"
-        )
-    try:
-        annotation = evaluate(cls, function, parameter.annotation)
-    except NameError as error:
-        raise TypeError(
-            f"@handler: {where}: cannot evaluate the annotation {text(parameter.annotation)} "
-            f"({error}); import the name at run time, not only under TYPE_CHECKING, or write "
-            "@handler(MessageType)"
-        ) from None
-    return tuple(with_priorities(where, annotation))
-
-
-def text(annotation: Any) -> str:
-    """Show an annotation that cannot be evaluated."""
-    if isinstance(annotation, typing.ForwardRef):
-        annotation = annotation.__forward_arg__
-    return repr(annotation)
-
-
-def signature(function: Any) -> inspect.Signature:
-    """Return the signature of a function, whose annotations may not be evaluable yet."""
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        unevaluated = annotationlib.Format.FORWARDREF  # pragma: no cover
-        return inspect.signature(function, annotation_format=unevaluated)  # pragma: no cover
-    return inspect.signature(function)
-
-
-def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
-    """Evaluate an annotation that may be text.
-
-    Args:
-        function: The method it belongs to; None if it belongs to the class.
-
-    Returns:
-        What it means.
-
-    Raises:
-        NameError: If it is text with a name that is not known at run time.
-    """
-    if isinstance(annotation, typing.ForwardRef):
-        annotation = annotation.__forward_arg__
-    if not isinstance(annotation, str):
-        return annotation
-    source = inspect.unwrap(function) if function is not None else owner
-    module = sys.modules[source.__module__]
-    scope: dict[str, Any] = getattr(source, "__globals__", None) or vars(module)
-    names = ChainMap[str, Any](*_enclosing(source.__qualname__, scope))
-    try:
-        return eval(annotation, scope, names)  # noqa: S307 - the class's own annotation
-    except NameError:
-        # A message class may be nested in the class of the actor.
-        return eval(annotation, scope, ChainMap({}, dict(vars(owner)), *names.maps))  # noqa: S307
-
-
-def _enclosing(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yield the names of the running functions that *qualname* is local to, innermost first."""
-    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-    while True:
-        function = f"{frame.f_code.co_qualname}.<locals>."
-        if frame.f_globals is scope and qualname.startswith(function):
-            yield frame.f_locals
-        if frame.f_back is None:
-            return
-        frame = frame.f_back
-
-
-def message_types(where: str, annotation: Any) -> Iterator[type[Any]]:
-    """Yield the classes of messages in an annotation.
-
-    Args:
-        annotation: A class, a union of classes, a generic alias, a type alias, a
-            new type or a type variable.
-
-    Yields:
-        Classes; of a generic message its class, of a type variable its bound.
-    """
-    for message_type, _ in with_priorities(where, annotation):
-        yield message_type
-
-
-def with_priorities(
-    where: str, annotation: Any, priority: int | None = None
-) -> Iterator[tuple[type[Any], int | None]]:
-    """Yield the classes of messages in an annotation, each with the priority it states.
-
-    Args:
-        priority: What is stated around it; `Annotated[..., Priority(n)]` inside wins.
-
-    Yields:
-        Pairs of a class and its priority, None if there is none.
-    """
-    annotation = unaliased(annotation)
-    origin: Any = typing.get_origin(annotation)
-    members: tuple[Any, ...] = ()
-    if annotation is None:
-        yield types.NoneType, priority
-    elif annotation is Any:
-        yield object, priority
-    elif isinstance(annotation, typing.TypeVar):
-        bound = annotation.__bound__
-        members = annotation.__constraints__ or (object if bound is None else bound,)
-    elif origin in {typing.Union, types.UnionType}:
-        members = typing.get_args(annotation)
-    elif origin is Annotated:
-        message, *notes = typing.get_args(annotation)
-        for note in notes:
-            priority = note.value if isinstance(note, Priority) else priority
-        members = (message,)
-    elif isinstance(origin, type):
-        yield origin, priority
-    elif isinstance(annotation, type):
-        yield annotation, priority
-    elif hasattr(annotation, "__supertype__"):
-        members = (annotation.__supertype__,)
-    else:
-        raise TypeError(f"{where}: {quoted(annotation)} is not a message class")
-    for member in members:
-        yield from with_priorities(where, member, priority)
-
-
-def check_reply(owner: type[Any], name: str, function: Any, message_type: type[Any]) -> None:
-    """Check that a handler's return type is the reply that its message declares.
-
-    What cannot be decided at run time (type variables, protocols, names imported under
-    TYPE_CHECKING) is left to the type checkers.
-    """
-    declaration = declared(message_type)
-    annotation = signature(function).return_annotation
-    if declaration.reply is Any or annotation is inspect.Signature.empty:
-        return
-    try:
-        evaluated = evaluate(owner, function, annotation)
-    except NameError:
-        return
-    streams = inspect.isasyncgenfunction(function)
-    reply = _streamed(evaluated) if streams else answer_of(evaluated)
-    if reply is not Any and not fits(reply, declaration.reply):
-        raise TypeError(
-            f"{owner.__qualname__}.{name} replies {named(reply)}, but {message_type.__name__} "
-            f"declares {named(declaration.reply)}; change the handler's return annotation, or "
-            f"the message to Message[{named(reply)}]"
-        )
-
-
-def _streamed(annotation: Any) -> Any:
-    """Make list[T] of AsyncIterator[T] and AsyncGenerator[T, ...]: the reply to an ask."""
-    annotation = unaliased(annotation)
-    origin: Any = typing.get_origin(annotation)
-    if isinstance(origin, type) and issubclass(origin, AsyncIterable):
-        return list[typing.get_args(annotation)[0]]  # type: ignore[misc]  # a type made at run time
-    return list

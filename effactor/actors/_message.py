@@ -35,9 +35,10 @@ R_co = TypeVar("R_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True)
 
 PLAIN: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
-"""Types of replies that need not be awaited or run: a lookup takes half as long as isinstance.
+"""Types of replies that need not be awaited or run as programs.
 
-A library may add the type of its usual reply.
+A lookup in this set takes half as long as `isinstance`. A library may add the type of its usual
+reply.
 """
 
 
@@ -82,7 +83,7 @@ class Query(Protocol[M_co, R_co, E_co]):
     def __message__(self) -> tuple[M_co, R_co, E_co]: ...
 
 
-class Request(Protocol[M_co, R, E_co]):
+class HandledMessage(Protocol[M_co, R, E_co]):
     """The handler's view of a message: the reply's type is exact."""
 
     def __message__(self) -> tuple[M_co, R, E_co]: ...
@@ -108,10 +109,11 @@ def declared(message_type: type[Any]) -> Declaration:
     Returns:
         Its declaration; for a class that is no `Message`, `Any` and no failures.
     """
-    found = arguments_of(message_type, Message)
-    if found is None:
+    arguments = arguments_of(message_type, Message)
+    if arguments is None:
         return Declaration(Any, ())
-    reply, failures = (*found, Never)[:2]
+    reply = arguments[0]
+    failures = arguments[1] if len(arguments) > 1 else Never
     return Declaration(_evaluated(message_type, reply), _classes(message_type, failures))
 
 
@@ -122,8 +124,9 @@ def _evaluated(cls: type[Any], annotation: Any) -> Any:
     text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
     for owner in cls.__mro__:
         module = sys.modules.get(owner.__module__)
+        names = dict(vars(module)) if module else {}
         try:
-            return eval(text, dict(vars(module)) if module else {})  # noqa: S307 - the class's own annotation
+            return eval(text, names)  # noqa: S307 - the class's own annotation
         except NameError:
             continue
     return annotation
@@ -147,8 +150,8 @@ def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
         return () if bound is None else _classes(cls, bound)
     origin: Any = typing.get_origin(annotation)
     if origin is typing.Union or origin is types.UnionType:
-        members = (_classes(cls, member) for member in typing.get_args(annotation))
-        return tuple(c for found in members for c in found)
+        members = typing.get_args(annotation)
+        return tuple(failure for member in members for failure in _classes(cls, member))
     named = annotation if origin is None else origin
     # Never and literals declare nothing that can be checked.
     return (named,) if isinstance(named, type) else ()

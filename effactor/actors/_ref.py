@@ -132,15 +132,20 @@ class _RefType(type):
     fifth slower. `help`, `inspect` and `unittest.mock` read the class, and find the methods there.
     """
 
-    def __new__(cls, name: str, bases: tuple[type[Any], ...], given: dict[str, Any]) -> _RefType:
+    def __new__(
+        cls, name: str, bases: tuple[type[Any], ...], namespace: dict[str, Any]
+    ) -> _RefType:
         """Replace the methods by slots."""
-        for each in _BOUND:
-            setattr(cls, each, property(partial(_shown, given.pop(each))))
-        given["__slots__"] += _BOUND
-        return super().__new__(cls, name, bases, given)
+        for method_name in _BOUND:
+            method = namespace.pop(method_name)
+            # A property of the metaclass is found on the class, but not on its instances.
+            setattr(cls, method_name, property(partial(_shown, method)))
+        namespace["__slots__"] += _BOUND
+        return super().__new__(cls, name, bases, namespace)
 
 
-def _shown(method: Callable[..., Any], _cls: type[Any]) -> Any:
+def _shown(method: Callable[..., Any], _cls: type[Any]) -> MethodType:
+    """Return a method as tools should see it: bound, so that its signature has no `self`."""
     return MethodType(method, _restore("/", None))
 
 
@@ -192,13 +197,13 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Any:
-            # Shortcut of `ask`, `tell` and `tell_nowait`: saves a fifth of their time.
+            # Python calls this for an empty slot. The module's docstring says why these are slots.
             if name not in _BOUND:
                 text = f"{type(self).__name__!r} object has no attribute {name!r}"
                 raise AttributeError(text, name=name, obj=self)
-            found = getattr(self._binding, name)
-            setattr(self, name, found)
-            return found
+            method = getattr(self._binding, name)
+            setattr(self, name, method)
+            return method
 
     @property
     def name(self) -> str:
@@ -455,8 +460,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
     @override
     def __hash__(self) -> int:
-        # Neither the path's nor None's, which differ between processes: so would a set's order.
-        return hash((crc32(self.path.encode("utf-8", "surrogatepass")), self.incarnation or 0))
+        # The hashes of strings and of None differ between processes, and so would a set's order.
+        path_hash = crc32(self.path.encode("utf-8", "surrogatepass"))
+        return hash((path_hash, self.incarnation or 0))
 
     @override
     def __repr__(self) -> str:
@@ -497,18 +503,26 @@ class Unbound:
     def __init__(self, path: str) -> None:
         self.path: str = path
 
-    def _refuse(self, *_arguments: Any, **_options: Any) -> Never:
+    def _refuse(self, *_arguments: object, **_options: object) -> Never:
         raise UnboundRef(self.path)
 
-    ask = ask_nowait = ask_stream = ask_threadsafe = _refuse
-    tell = tell_nowait = tell_threadsafe = stop = stop_nowait = join = _refuse
+    ask = _refuse
+    ask_nowait = _refuse
+    ask_stream = _refuse
+    ask_threadsafe = _refuse
+    tell = _refuse
+    tell_nowait = _refuse
+    tell_threadsafe = _refuse
+    stop = _refuse
+    stop_nowait = _refuse
+    join = _refuse
 
     @property
     def is_alive(self) -> bool:
         raise UnboundRef(self.path)
 
 
-# Placed last: operations need ActorRef only for their annotations.
+# These come last, because the modules of the operations import `ActorRef`.
 import effactor.programs._operation as arguments  # noqa: E402
 import effactor.programs._sending as sending  # noqa: E402
 import effactor.programs._spawn_stop_join as lifecycle  # noqa: E402

@@ -13,27 +13,29 @@ from effactor.actors._envelope import Middleware
 from effactor.actors._mailboxes import Mailbox
 
 
-def overlap(where: str, reentrant: Any, concurrency: Any) -> float | None:
+def _max_overlap(where: str, *, reentrant: bool | None, concurrency: int | None) -> float | None:
     """Check the options `reentrant` and `concurrency`.
 
     Args:
-        reentrant: Whether any number may overlap; None if nothing was said.
-        concurrency: How many may; None if nothing was said.
+        reentrant: Whether any number of handlers may overlap; None if it is not set.
+        concurrency: How many may overlap; None if it is not set.
 
     Returns:
-        How many: `math.inf` for any number, None if nothing was said.
+        How many may overlap: `math.inf` for any number, None if neither option is set.
     """
     check_type(where, "reentrant", reentrant, bool | None, "True or False")
     if concurrency is None:
-        return {None: None, True: math.inf, False: 1}[reentrant]
-    most = count(where, "concurrency", concurrency)
-    if reentrant or (reentrant is False and most != 1):
+        if reentrant is None:
+            return None
+        return math.inf if reentrant else 1
+    limit = count(where, "concurrency", concurrency)
+    if reentrant or (reentrant is False and limit != 1):
         means = "sets no limit" if reentrant else "allows one handler at a time"
         raise ValueError(
             f"{where}: reentrant={reentrant} {means}, which contradicts "
             f"concurrency={quoted(concurrency)}; leave one of them out"
         )
-    return most
+    return limit
 
 
 @final
@@ -55,7 +57,7 @@ class Props:
     concurrency: float | None = None
 
     def over(self, declared: Props) -> Props:
-        """Fill options that are not set."""
+        """Return these options, with those of *declared* where they are not set."""
         if declared is DEFAULT:
             return self
         return Props(
@@ -99,20 +101,25 @@ def props(where: str, options: SpawnOptions) -> Props:
     if unknown:
         known = ", ".join(SpawnOptions.__annotations__)
         raise TypeError(f"{where}: unknown option {quoted(unknown[0])}; the options are {known}")
-    mailbox: Any = options.get("mailbox")
+    mailbox = options.get("mailbox")
     if mailbox is not None:
         expected = "a Mailbox such as MemoryMailbox(100)"
-        check_type(where, "mailbox", mailbox, Mailbox, expected, _call_it(mailbox))
-    made = Props(
-        mailbox,
-        _middlewares(where, options["middlewares"]) if "middlewares" in options else None,
-        _dispatcher(where, options["dispatcher"]) if "dispatcher" in options else None,
-        overlap(where, options.get("reentrant"), options.get("concurrency")),
+        check_type(where, "mailbox", mailbox, Mailbox, expected, _hint_for_class(mailbox))
+    middlewares = None
+    if "middlewares" in options:
+        middlewares = _middlewares(where, options["middlewares"])
+    dispatcher = None
+    if "dispatcher" in options:
+        dispatcher = _dispatcher(where, options["dispatcher"])
+    concurrency = _max_overlap(
+        where, reentrant=options.get("reentrant"), concurrency=options.get("concurrency")
     )
-    return DEFAULT if made == DEFAULT else made
+    checked = Props(mailbox, middlewares, dispatcher, concurrency)
+    # Callers recognize the default by its identity.
+    return DEFAULT if checked == DEFAULT else checked
 
 
-def _call_it(given: object) -> str:
+def _hint_for_class(given: object) -> str:
     return f"; write {given.__name__}()" if isinstance(given, type) else ""
 
 
@@ -121,13 +128,14 @@ def _middlewares(where: str, given: Any) -> tuple[Middleware, ...]:
         cls = type(given) if isinstance(given, Middleware) else given
         hint = f"; write [{cls.__name__}()]" if isinstance(cls, type) else ""
         raise TypeError(f"{where}: middlewares must be a list, got {quoted(given)}{hint}")
-    found = tuple(given)
-    for each in found:
-        check_type(where, "middlewares", each, Middleware, "objects of Middleware", _call_it(each))
-    return found
+    middlewares = tuple(given)
+    for middleware in middlewares:
+        hint = _hint_for_class(middleware)
+        check_type(where, "middlewares", middleware, Middleware, "objects of Middleware", hint)
+    return middlewares
 
 
-def _dispatcher(where: str, given: Any) -> str:
+def _dispatcher(where: str, given: object) -> str:
     if given is None:
         return ""
     if not isinstance(given, str) or not given:

@@ -100,7 +100,7 @@ class SupervisorStrategy:
             count(name, "max_restarts", self.max_restarts, 0, hint="; None for no limit")
         if self.within_seconds != math.inf:
             number(name, "within_seconds", self.within_seconds, above=True)
-        decider: Any = self.decider
+        decider = self.decider
         if isinstance(decider, Mapping):
             # A copy: the caller's dict may change, a value must not.
             object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
@@ -135,16 +135,13 @@ class SupervisorStrategy:
         Raises:
             TypeError: If the decider returns anything else.
         """
-        decider: Any = self.decider  # a mapping that can be called is a mapping
-        directive: Any
-        if isinstance(decider, Mapping):
-            table = cast("Table", decider)
-            kinds = type(error).__mro__
-            known = (table[cls] for cls in kinds if cls in table and is_one_of(error, (cls,)))
-            directive = next(known, None) or restart_or_escalate(error)
+        decider = self.decider
+        directive: object
+        if isinstance(decider, Mapping):  # also if it is callable
+            directive = _look_up(cast("Table", decider), error)
         else:
             directive = decider(error)
-        if not isinstance(directive, Directive):
+        if not isinstance(directive, Directive):  # pyright: ignore[reportUnnecessaryIsInstance]
             if inspect.iscoroutine(directive):
                 directive.close()
             raise TypeError(
@@ -199,7 +196,15 @@ class RestForOneStrategy(SupervisorStrategy):
         return names[names.index(failed) :]
 
 
-def a_strategy(where: str, value: Any) -> SupervisorStrategy:
+def _look_up(table: Table, error: BaseException) -> Directive:
+    """Return the directive for the most specific class of an error that a decider has."""
+    for cls in type(error).__mro__:
+        if cls in table and is_one_of(error, (cls,)):
+            return table[cls]
+    return restart_or_escalate(error)
+
+
+def a_strategy(where: str, value: object) -> SupervisorStrategy:
     """Return *value* if it is a strategy."""
     if not isinstance(value, SupervisorStrategy):
         if inspect.iscoroutine(value):
@@ -300,7 +305,8 @@ class When:
         Raises:
             ValueError: If *then* is not a shutdown mode, or *poll* is not greater than 0.
         """
-        expected, hint = "a function without arguments", "; write When(lambda: ...)"
+        expected = "a function without arguments"
+        hint = "; write When(lambda: ...)"
         check_type("When", "condition", self.condition, Callable, expected, hint)
         check_choice("When", "then", self.then, _SHUTDOWN_MODES)
         number("When", "poll", self.poll, above=True)

@@ -90,7 +90,8 @@ class VirtualId(NamedTuple):
 
         A path's last segment has no slash: there, an id's `%` and `/` are `%25` and `%2F`.
         """
-        return f"{ROOT}{self.kind}/{self.id.replace('%', '%25').replace('/', '%2F')}"
+        escaped_id = self.id.replace("%", "%25").replace("/", "%2F")
+        return f"{ROOT}{self.kind}/{escaped_id}"
 
     @override
     def __str__(self) -> str:
@@ -98,7 +99,7 @@ class VirtualId(NamedTuple):
 
 
 def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
-    """Check a class and an id, and make their name."""
+    """Check a class and an id, and return the identity of their virtual actor."""
     if not is_actor_class(actor):
         kind = class_of(actor)
         hint = f"; write {kind.__name__}" if hasattr(kind, "on_receive") else ""
@@ -111,7 +112,7 @@ def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
 
 
 def kind_of(cls: type[Actor[Any]]) -> str:
-    """Return what paths call a class."""
+    """Return the name of a class in the paths of its virtual actors."""
     return cls.__effactor_persistent__ or f"{module_of(cls)}.{cls.__qualname__}"
 
 
@@ -166,7 +167,7 @@ class RegistryStore(ABC):
     is_exclusive: bool = False
     """Whether an actor must not start if `put` fails, because another process may have it."""
 
-    def serve(self, system: Any) -> None:  # noqa: B027 - few need it
+    def serve(self, system: Any) -> None:  # noqa: B027 - optional
         """Store the system of the actors."""
 
     def holds(self, key: str) -> bool:

@@ -15,7 +15,7 @@ from typing_extensions import TypeVar
 from effactor._arguments import check_callable, check_choice, check_type, count, number
 from effactor._quoting import error_text, quoted
 from effactor._type_hints import named
-from effactor.actors._handler import message_types
+from effactor.actors._annotations import message_types
 from effactor.errors import Undecodable as UndecodableError
 from effactor.errors import Unencodable
 from effactor.schedules._kinds import exponential

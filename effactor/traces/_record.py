@@ -172,5 +172,5 @@ def _ending(outcome: Exit[object, object] | None) -> str:
             return "is interrupted"
         case None:
             return "ends"
-        case _:  # pyright: ignore[reportUnnecessaryComparison]
+        case _:
             return f"ends with {shown(outcome)}"

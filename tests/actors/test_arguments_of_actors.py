@@ -556,13 +556,13 @@ class Hasty(Middleware):
         return next_fn(ctx, message)
 
 
-class Patient(Middleware):
+class Awaiting(Middleware):
     """Awaits what is further in, as it should."""
 
 
 @pytest.mark.parametrize(
     "middlewares",
-    [[Hasty()], [Hasty(), Patient()], [Patient(), Hasty()]],
+    [[Hasty()], [Hasty(), Awaiting()], [Awaiting(), Hasty()]],
     ids=["alone", "outside", "inside"],
 )
 async def test_a_middleware_that_forgets_to_await_is_told_so(middlewares: list[Middleware]) -> None:
@@ -575,7 +575,7 @@ async def test_a_middleware_that_forgets_to_await_is_told_so(middlewares: list[M
 async def test_a_reply_that_is_a_generator_passes_middleware() -> None:
     generator: Callable[[Any], Any] = lambda _: (n for n in range(3))  # noqa: E731
     async with ActorSystem("shop") as system:
-        ref = await system.spawn(Echo, "echo", middlewares=[Patient()])
+        ref = await system.spawn(Echo, "echo", middlewares=[Awaiting()])
         assert list(await ref.ask(generator)) == [0, 1, 2]
 
 

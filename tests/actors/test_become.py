@@ -121,12 +121,10 @@ async def test_the_next_message_is_for_the_new_handlers(system: ActorSystem, how
     await asyncio.sleep(5)
     assert not waiting.done()
     released = await door.ask(Unlock())
-    assert (before, released, await waiting, await door.ask(Unlock())) == (
-        "ann is in",
-        1,
-        "bob is in",
-        -1,
-    )
+    assert before == "ann is in"
+    assert released == 1
+    assert await waiting == "bob is in"
+    assert await door.ask(Unlock()) == -1
 
 
 @pytest.mark.parametrize("how", ["program", "context", "async", "slow"])
@@ -173,13 +171,13 @@ def test_what_the_new_handlers_do_not_take_is_unhandled(world: World) -> None:
         tried = await system.run_free(free_ask(door, Do_("1")).attempt())
         await door.tell(Do_("2"))
         await door.ask(Unlock())
-        return error, tried, [letter.message for letter in system.dead_letters]
+        return error, tried, [dead_letter.message for dead_letter in system.dead_letters]
 
-    error, tried, letters = world.run(body)
+    error, tried, dead_letters = world.run(body)
     assert type(error) is Unhandled
     assert str(error) == "/sim/door has no handler for Lock; it handles Enter, Unlock"
     assert type(tried.failure()) is Unhandled
-    assert letters == [Do_("2")]
+    assert dead_letters == [Do_("2")]
 
 
 def test_a_declared_failure_keeps_the_new_handlers_and_a_restart_does_not(world: World) -> None:
@@ -269,8 +267,8 @@ async def test_all_kinds_of_functions_may_be_handlers(system: ActorSystem) -> No
             return 7
 
         async def items(self, message: str) -> AsyncIterator[str]:
-            for letter in message:
-                yield letter
+            for character in message:
+                yield character
 
         def rest(self, name: str, message: Any) -> tuple[str, Any]:
             return name, message
@@ -307,7 +305,9 @@ def test_a_method_under_handler_keeps_its_types_and_its_guard(world: World) -> N
         return [await outcome(ask) for ask in asks]
 
     yes, no, lock = world.run(body)
-    assert (yes, no, type(lock)) == ("yes", "no", Unhandled)
+    assert yes == "yes"
+    assert no == "no"
+    assert type(lock) is Unhandled
 
 
 def test_a_method_of_another_object_is_called_on_that_object(world: World) -> None:
@@ -337,16 +337,15 @@ def test_a_method_of_another_object_is_called_on_that_object(world: World) -> No
 
 
 async def test_two_actors_of_a_class_change_apart(system: ActorSystem) -> None:
-    one, two = await system.spawn(Door), await system.spawn(Door)
+    one = await system.spawn(Door)
+    two = await system.spawn(Door)
     await one.ask(Lock())
-    assert (await two.ask(Enter("ann")), type(await outcome(one.ask(Do_("1"))))) == (
-        "ann is in",
-        Unhandled,
-    )
+    assert await two.ask(Enter("ann")) == "ann is in"
+    assert type(await outcome(one.ask(Do_("1")))) is Unhandled
 
 
 async def test_unstash_all_of_the_context_puts_messages_back(system: ActorSystem) -> None:
-    class Patient(Actor):
+    class Stashing(Actor):
         def on_receive(self, message: str) -> Any:
             if message != "now":
                 return stash()
@@ -356,13 +355,11 @@ async def test_unstash_all_of_the_context_puts_messages_back(system: ActorSystem
         def ready(self, message: str) -> str:
             return f"ready for {message}"
 
-    patient = await system.spawn(Patient)
-    asks = [asyncio.ensure_future(patient.ask(m)) for m in ("a", "b")]
+    stashing = await system.spawn(Stashing)
+    asks = [asyncio.ensure_future(stashing.ask(m)) for m in ("a", "b")]
     await asyncio.sleep(1)
-    assert (await patient.ask("now"), [await ask for ask in asks]) == (
-        2,
-        ["ready for a", "ready for b"],
-    )
+    assert await stashing.ask("now") == 2
+    assert [await ask for ask in asks] == ["ready for a", "ready for b"]
 
 
 # --- where it is refused
@@ -540,7 +537,7 @@ def test_a_dry_run_notes_it() -> None:
 
 
 @pytest.mark.slow
-def test_no_message_meets_the_wrong_behaviour_in_any_schedule() -> None:
+def test_no_message_meets_the_wrong_behavior_in_any_schedule() -> None:
     """A door that is locked and opened: everybody enters once, and only while it is open."""
 
     class Gate(Actor[Enter | Lock | Unlock]):

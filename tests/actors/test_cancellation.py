@@ -98,7 +98,7 @@ async def test_a_cancelled_ask_that_waits_in_the_mailbox_is_never_handled(
         assert LOG == [10.0, "end"]
 
 
-async def test_a_handler_that_has_begun_is_cancelled_at_once_and_its_actor_goes_on(
+async def test_a_handler_that_has_begun_is_cancelled_at_once_and_its_actor_continues(
     system: ActorSystem,
 ) -> None:
     for mailbox in MAILBOXES:
@@ -118,7 +118,7 @@ async def test_a_handlers_program_is_interrupted(system: ActorSystem) -> None:
     class Programs(Actor[Any]):
         @handler(Job)
         def job(self, message: Job) -> Any:
-            return free_sleep(message.n).ensure(free_tell(self.context.self_ref, "finaliser"))
+            return free_sleep(message.n).ensure(free_tell(self.context.self_ref, "finalizer"))
 
         @handler(str)
         def text(self, message: str) -> None:
@@ -134,7 +134,7 @@ async def test_a_handlers_program_is_interrupted(system: ActorSystem) -> None:
     await ref.ask("end")
     await ref.stop()
     await ref.join()
-    assert sorted(LOG) == ["end", "finaliser"]
+    assert sorted(LOG) == ["end", "finalizer"]
 
 
 async def test_what_is_asked_or_told_under_a_cancelled_token_is_never_handled(
@@ -324,17 +324,22 @@ def test_callbacks_are_called_although_some_raise() -> None:
 
 def test_a_child_is_cancelled_with_its_parent_and_alone() -> None:
     parent = CancellationToken()
-    one, other = parent.child(), CancellationToken(parent)
+    one = parent.child()
+    other = CancellationToken(parent)
     said: list[str] = []
     one.on_cancel(lambda: said.append("one"))
     parent.on_cancel(lambda: said.append("parent"))
     other.on_cancel(lambda: said.append(f"other, {other.reason}"))
     assert one.cancel("alone")
-    assert (one.cancelled, parent.cancelled, other.cancelled) == (True, False, False)
+    assert one.cancelled is True
+    assert parent.cancelled is False
+    assert other.cancelled is False
     assert said == ["one"]
     parent.cancel("all")
     assert said == ["one", "parent", "other, all"]
-    assert (one.reason, other.reason, parent.child().reason) == ("alone", "all", "all")
+    assert one.reason == "alone"
+    assert other.reason == "all"
+    assert parent.child().reason == "all"
     assert not other.cancel()
 
 

@@ -50,7 +50,7 @@ class Summary(AgentActor[str, int], dispatcher="thread", middlewares=[Notes()]):
         return threading.get_ident()
 
 
-class Insistent(Summary):
+class Retrying(Summary):
     """Blocks, and may try again."""
 
     retries = 1
@@ -74,7 +74,7 @@ def test_a_class_says_how_its_actors_run(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         virtual = VirtualActorRegistry(system)
         spawned = await system.run_free(free_spawn(Report))
-        agents: list[Any] = [Summary, Insistent, pool(Summary, 2)]
+        agents: list[Any] = [Summary, Retrying, pool(Summary, 2)]
         tasks: list[Any] = [await (await system.spawn(a)).ask(Task("agent")) for a in agents]
         return [
             await (await system.spawn(Report)).ask("root"),

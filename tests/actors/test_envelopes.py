@@ -157,7 +157,7 @@ async def test_ids_differ_and_a_message_is_its_own_conversation(system: ActorSys
     assert all(each["correlation"] == each["id"] for each in seen)
 
 
-async def test_a_conversation_goes_on_in_what_its_handlers_send(system: ActorSystem) -> None:
+async def test_a_conversation_continues_in_what_its_handlers_send(system: ActorSystem) -> None:
     looks = await system.spawn(Looks)
     passes = await system.spawn(Passes)
     options = SendOptions(correlation_id="order 42")

@@ -94,10 +94,8 @@ async def test_the_handler_whose_guard_holds_replies_whatever_it_is(system: Acto
     asks = [asyncio.ensure_future(strict.ask(Deposit(n))) for n in (1, 2, 3, 4)]
     await asyncio.sleep(5)
     assert not asks[3].done()
-    assert (await strict.ask(Open()), [await ask for ask in asks]) == (
-        1,
-        ["def", "async def", "program", "unstashed"],
-    )
+    assert await strict.ask(Open()) == 1
+    assert [await ask for ask in asks] == ["def", "async def", "program", "unstashed"]
 
 
 def test_where_no_guard_holds_an_ask_is_unhandled_and_the_actor_lives_on(world: World) -> None:
@@ -120,7 +118,7 @@ def test_where_no_guard_holds_a_tell_is_a_dead_letter(world: World) -> None:
         strict = await system.spawn(Strict, "strict")
         await strict.tell(Deposit(9))
         await strict.ask(Deposit(1))
-        return [(letter.message, letter.target) for letter in system.dead_letters]
+        return [(dead_letter.message, dead_letter.target) for dead_letter in system.dead_letters]
 
     assert world.run(body) == [(Deposit(9), "/sim/strict")]
     assert not log
@@ -207,7 +205,8 @@ def test_an_async_generator_replies_the_list_of_its_items(world: World) -> None:
 async def test_an_async_generator_that_raises_fails(system: ActorSystem) -> None:
     source = await system.spawn(Source)
     error = await outcome(source.ask(Items(3)))
-    assert (type(error), await source.ask(Items(1))) == (Odd, [0])
+    assert type(error) is Odd
+    assert await source.ask(Items(1)) == [0]
 
 
 def test_an_async_generator_is_closed_when_its_actor_is_stopped_now(world: World) -> None:

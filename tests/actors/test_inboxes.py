@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.actors import Full, Overflow
-from effactor.actors._mailboxes import FifoInbox, PriorityInbox
+from effactor.actors._mailbox_order import FifoInbox, PriorityInbox
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 

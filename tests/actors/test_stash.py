@@ -149,7 +149,8 @@ async def test_a_program_that_asks_waits_too(system: ActorSystem) -> None:
     ask = asyncio.ensure_future(system.run_free(free_ask(door, Enter("ann"))))
     await asyncio.sleep(1)
     n = await door.ask(Open())
-    assert (n, await ask) == (1, "welcome ann")
+    assert n == 1
+    assert await ask == "welcome ann"
 
 
 class Guest(Actor[Act]):
@@ -171,10 +172,11 @@ async def test_a_handler_that_asks_waits_too(system: ActorSystem, how: str) -> N
     ask = asyncio.ensure_future(guest.ask(Act(how)))
     await asyncio.sleep(5)
     n = await door.ask(Open())
-    assert (n, await ask) == (1, "welcome ann!")
+    assert n == 1
+    assert await ask == "welcome ann!"
 
 
-def test_what_was_set_aside_comes_before_other_mail(world: World) -> None:
+def test_what_was_set_aside_comes_before_other_messages(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         door = await system.spawn(Door, "door")
         asks = await knock(door, "ann", "bob")
@@ -195,14 +197,16 @@ async def test_the_rest_of_the_program_runs_and_a_second_stash_does_nothing(
 ) -> None:
     door = await system.spawn(Door, "door")
     asks = await knock(door, "ann", how=how)
-    assert (await door.ask(Open()), await asks[0]) == (1, "welcome ann")
+    assert await door.ask(Open()) == 1
+    assert await asks[0] == "welcome ann"
 
 
 async def test_an_async_handler_may_return_stash(system: ActorSystem) -> None:
     door = await system.spawn(Door, "door")
     asked = asyncio.ensure_future(door.ask(Act("stash by return")))
     await asyncio.sleep(1)
-    assert (await door.ask(Open()), await asked) == (1, "returned")
+    assert await door.ask(Open()) == 1
+    assert await asked == "returned"
 
 
 def test_an_async_handler_cannot_stash_by_run_free_and_is_told_what_to_do(world: World) -> None:
@@ -229,7 +233,8 @@ def test_run_free_is_refused_also_after_a_program_that_could_stash(world: World)
 async def test_an_async_handler_may_unstash_by_run_free(system: ActorSystem) -> None:
     door = await system.spawn(Door, "door")
     asks = await knock(door, "ann")
-    assert (await door.ask(Act("unstash by run_free")), await asks[0]) == (1, "welcome ann")
+    assert await door.ask(Act("unstash by run_free")) == 1
+    assert await asks[0] == "welcome ann"
 
 
 async def test_the_next_message_begins_afresh(system: ActorSystem) -> None:
@@ -237,18 +242,17 @@ async def test_the_next_message_begins_afresh(system: ActorSystem) -> None:
     door = await system.spawn(Door, "door")
     asks = await knock(door, "ann")
     first = await door.ask(Open())
-    assert (first, await asks[0], await door.ask(Open()), await door.ask(Enter("bob"))) == (
-        1,
-        "welcome ann",
-        0,
-        "welcome bob",
-    )
+    assert first == 1
+    assert await asks[0] == "welcome ann"
+    assert await door.ask(Open()) == 0
+    assert await door.ask(Enter("bob")) == "welcome bob"
 
 
 async def test_a_declared_failure_after_stash_is_the_reply(system: ActorSystem) -> None:
     door = await system.spawn(Door, "door")
     got = await system.run_free(free_ask(door, Enter("ann", "fails")).attempt())
-    assert (got, await door.ask(Open())) == (Failure("no entry"), 0)
+    assert got == Failure("no entry")
+    assert await door.ask(Open()) == 0
 
 
 def test_a_defect_after_stash_is_the_reply_and_supervised(world: World) -> None:
@@ -278,7 +282,7 @@ def test_the_timeout_of_an_ask_set_aside_still_counts(world: World) -> None:
     assert log == ["ann waits"]
 
 
-def test_an_ask_withdrawn_while_set_aside_is_not_handled_again(world: World) -> None:
+def test_an_ask_cancelled_while_set_aside_is_not_handled_again(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         door = await system.spawn(Door, "door")
         ann, bob = await knock(door, "ann", "bob")
@@ -300,12 +304,12 @@ def test_a_stop_fails_asks_and_makes_dead_letters_of_tells(world: World, mode: A
         await door.stop(mode)
         got = await outcome(asks[0])
         await door.join()
-        return got, [letter.message for letter in system.dead_letters]
+        return got, [dead_letter.message for dead_letter in system.dead_letters]
 
-    got, letters = world.run(body)
+    got, dead_letters = world.run(body)
     assert isinstance(got, ActorStopped)
     assert not got.delivered
-    assert letters == [Enter("bob")]
+    assert dead_letters == [Enter("bob")]
 
 
 def test_a_handler_that_is_the_last_puts_nothing_back(world: World) -> None:
@@ -338,7 +342,7 @@ def test_what_is_put_back_before_a_stop_of_its_own_is_still_handled(world: World
     assert log == ["ann waits", "bob waits"] * 2
 
 
-def test_a_restart_puts_messages_back_before_other_mail(world: World) -> None:
+def test_a_restart_puts_messages_back_before_other_messages(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         door = await system.spawn(Door, "door")
         asks = await knock(door, "ann", "bob")
@@ -423,7 +427,8 @@ async def test_it_works_however_deep_on_the_stack(system: ActorSystem) -> None:
         following = first
         first = await system.spawn(lambda following=following: Deep(following))  # type: ignore[misc]
     asks = await knock(first, "ann")
-    assert (await door.ask(Open()), await asks[0]) == (1, "welcome ann")
+    assert await door.ask(Open()) == 1
+    assert await asks[0] == "welcome ann"
 
 
 # ---------------------------------------------------------------- in the simulator

@@ -158,7 +158,8 @@ def test_parents_come_before_their_children(world: World) -> None:
 
 async def test_an_empty_system_has_no_states(system: ActorSystem) -> None:
     await system.load_state({})
-    assert (await system.save_state(), await ActorSystem("other").save_state()) == ({}, {})
+    assert await system.save_state() == {}
+    assert await ActorSystem("other").save_state() == {}
 
 
 async def test_unknown_paths_fail_before_anything_is_loaded(system: ActorSystem) -> None:
@@ -174,7 +175,9 @@ async def test_unknown_paths_fail_before_anything_is_loaded(system: ActorSystem)
         'loaded; spawn the actors first, or leave them out with unknown="skip"'
     )
     again = pickle.loads(pickle.dumps(error))
-    assert (str(again), again.path, again.nearest) == (str(error), "/acount", ("/account",))
+    assert str(again) == str(error)
+    assert again.path == "/acount"
+    assert again.nearest == ("/account",)
     assert log == []
     await system.load_state(states, unknown="skip")
     assert await a.ask(Add(1)) == 2
@@ -332,7 +335,7 @@ WAYS: dict[str, dict[str, Any]] = {
 
 @pytest.fixture(params=list(WAYS.values()), ids=list(WAYS))
 def way(request: pytest.FixtureRequest) -> Any:
-    """One way to run an actor so that its mail waits in an inbox."""
+    """One way to run an actor so that its messages wait in an inbox."""
     return request.param
 
 
@@ -352,7 +355,8 @@ async def test_what_was_sent_before_is_in_it_whatever_the_mailbox(
     for _ in range(3):
         await a.tell(Add(7, 10), options=SendOptions(priority=-1))
     await system.load_state({"/a": {"left": 100, "right": 100}})
-    assert (saved, await a.ask(Add(1))) == ({"/a": {"left": 25, "right": 25}}, 101)
+    assert saved == {"/a": {"left": 25, "right": 25}}
+    assert await a.ask(Add(1)) == 101
 
 
 @in_one_world  # in the simulator the request itself may arrive later
@@ -367,7 +371,7 @@ async def test_what_comes_later_holds_up_no_save(system: ActorSystem) -> None:
     assert await saving == {"/a": {"left": 3, "right": 3}}
 
 
-def test_a_save_does_not_wait_for_mail_that_nobody_will_handle(world: World) -> None:
+def test_a_save_does_not_wait_for_messages_that_nobody_will_handle(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         oldest = MemoryMailbox(1, "drop_oldest")
         drops = await system.spawn(Account, "drops", mailbox=oldest)
@@ -394,7 +398,7 @@ def test_a_save_does_not_wait_for_mail_that_nobody_will_handle(world: World) -> 
     assert world.run(body) in expected
 
 
-async def test_the_mail_of_a_pool_is_that_of_its_workers(system: ActorSystem) -> None:
+async def test_the_messages_of_a_pool_are_those_of_its_workers(system: ActorSystem) -> None:
     ref = await system.spawn(pool(Account, 2), "p")
     for _ in range(7):
         await ref.tell(Add(5, 10))
@@ -409,14 +413,12 @@ async def test_the_mail_of_a_pool_is_that_of_its_workers(system: ActorSystem) ->
     await asyncio.sleep(1)
     await ref.stop("now")
     # The idle one has answered before.
-    assert (list(saved), again["/p/1"], len(await saving)) == (
-        ["/p/1", "/p/2"],
-        {"left": 100, "right": 100},
-        1,
-    )
+    assert list(saved) == ["/p/1", "/p/2"]
+    assert again["/p/1"] == {"left": 100, "right": 100}
+    assert len(await saving) == 1
 
 
-def test_a_stop_and_a_save_wait_for_the_same_mail_in_their_order(world: World) -> None:
+def test_a_stop_and_a_save_wait_for_the_same_messages_in_their_order(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         a = await system.spawn(Account, "a", mailbox=MemoryMailbox(2))
         b = await system.spawn(Account, "b", mailbox=MemoryMailbox(2))

@@ -304,7 +304,7 @@ async def test_a_one_time_actor_handles_one_message_also_where_handlers_overlap(
     stopped = [each for each in answers if isinstance(each, ActorStopped)]
     assert len(stopped) == 4
     assert not any(each.delivered for each in stopped)
-    assert [letter.message for letter in system.dead_letters] == [Job("told")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("told")]
     await ended(ref, "its stop policy: one message")
 
 

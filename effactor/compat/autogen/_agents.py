@@ -12,7 +12,7 @@ from typing_extensions import TypeVar, Unpack, override, runtime_checkable
 
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor.actors._handler import annotated_types, message_parameter
+from effactor.actors._annotations import annotated_types, message_parameter
 from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
     CancellationToken,

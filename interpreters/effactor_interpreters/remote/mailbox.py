@@ -18,7 +18,8 @@ from typing_extensions import override
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.actors._envelope import MessageKind, SendOptions
-from effactor.actors._mailboxes import Full, Inbox, Mailbox, Overflow, Queued
+from effactor.actors._mailbox_order import Full, Inbox, Overflow, Queued
+from effactor.actors._mailboxes import Mailbox
 from effactor.errors import (
     AskCancelled,
     AskLost,

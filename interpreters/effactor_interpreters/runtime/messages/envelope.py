@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from effactor.actors._envelope import CancellationToken, MessageKind
-    from effactor.actors._mailboxes import Full
+    from effactor.actors._mailbox_order import Full
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.context_propagation import Carried
     from effactor_interpreters.runtime.actors.cell import Cell

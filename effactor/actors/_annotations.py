@@ -1,0 +1,207 @@
+"""Read the annotations of handlers: the types of their messages, priorities and replies.
+
+An annotation may be text (`from __future__ import annotations`), and may name
+classes that are local to the function that defines the actor.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+import types
+import typing
+from collections import ChainMap
+from collections.abc import AsyncIterable, Iterator, Mapping
+from typing import Annotated, Any, NamedTuple
+
+from effactor._quoting import quoted
+from effactor._type_hints import answer_of, fits, named, unaliased
+from effactor.actors._message import Priority, declared
+
+
+class MessageType(NamedTuple):
+    """A class of messages, with the priority that is stated for it, or None."""
+
+    cls: type[Any]
+    priority: int | None
+
+
+MessageTypes = tuple[MessageType, ...]
+
+
+def message_parameter(function: Any) -> inspect.Parameter | None:
+    """Return the parameter of a method that takes the message; None if there is none."""
+    parameters = list(signature(function).parameters.values())
+    positional = [
+        parameter
+        for parameter in parameters
+        if parameter.kind in {parameter.POSITIONAL_ONLY, parameter.POSITIONAL_OR_KEYWORD}
+    ]
+    if len(positional) > 1:
+        return positional[1]  # the first is `self`
+    for parameter in parameters:
+        if parameter.kind is parameter.VAR_POSITIONAL:
+            return parameter
+    return None
+
+
+def annotated_types(
+    where: str, cls: type[Any], function: Any, parameter: inspect.Parameter | None
+) -> MessageTypes:
+    """Return the types of messages in the annotation of a parameter, with their priorities."""
+    if parameter is None or parameter.annotation is parameter.empty:
+        what = "the message" if parameter is None else repr(parameter.name)
+        raise TypeError(
+            f"@handler: {where} does not say which message it handles; annotate "
+            f"{what}, or write @handler(MessageType)"
+        )
+    try:
+        annotation = evaluate(cls, function, parameter.annotation)
+    except NameError as error:
+        raise TypeError(
+            f"@handler: {where}: cannot evaluate the annotation {text(parameter.annotation)} "
+            f"({error}); import the name at run time, not only under TYPE_CHECKING, or write "
+            "@handler(MessageType)"
+        ) from None
+    return tuple(with_priorities(where, annotation))
+
+
+def text(annotation: object) -> str:
+    """Show an annotation that cannot be evaluated."""
+    if isinstance(annotation, typing.ForwardRef):
+        annotation = annotation.__forward_arg__
+    return repr(annotation)
+
+
+def signature(function: Any) -> inspect.Signature:
+    """Return the signature of a function, whose annotations may not be evaluable yet."""
+    if sys.version_info >= (3, 14):
+        import annotationlib
+
+        unevaluated = annotationlib.Format.FORWARDREF  # pragma: no cover
+        return inspect.signature(function, annotation_format=unevaluated)  # pragma: no cover
+    return inspect.signature(function)
+
+
+def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
+    """Evaluate an annotation that may be text.
+
+    Args:
+        function: The method it belongs to; None if it belongs to the class.
+
+    Returns:
+        What it means.
+
+    Raises:
+        NameError: If it is text with a name that is not known at run time.
+    """
+    if isinstance(annotation, typing.ForwardRef):
+        annotation = annotation.__forward_arg__
+    if not isinstance(annotation, str):
+        return annotation
+    source = inspect.unwrap(function) if function is not None else owner
+    module = sys.modules[source.__module__]
+    scope: dict[str, Any] = getattr(source, "__globals__", None) or vars(module)
+    names = ChainMap[str, Any](*_enclosing(source.__qualname__, scope))
+    try:
+        return eval(annotation, scope, names)  # noqa: S307 - the class's own annotation
+    except NameError:
+        # A message class may be nested in the class of the actor.
+        return eval(annotation, scope, ChainMap({}, dict(vars(owner)), *names.maps))  # noqa: S307
+
+
+def _enclosing(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield the names of the running functions that *qualname* is local to, innermost first."""
+    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    while True:
+        function = f"{frame.f_code.co_qualname}.<locals>."
+        if frame.f_globals is scope and qualname.startswith(function):
+            yield frame.f_locals
+        if frame.f_back is None:
+            return
+        frame = frame.f_back
+
+
+def message_types(where: str, annotation: Any) -> Iterator[type[Any]]:
+    """Yield the classes of messages in an annotation.
+
+    Args:
+        annotation: A class, a union of classes, a generic alias, a type alias, a
+            new type or a type variable.
+
+    Yields:
+        Classes; of a generic message its class, of a type variable its bound.
+    """
+    for message_type, _ in with_priorities(where, annotation):
+        yield message_type
+
+
+def with_priorities(
+    where: str, annotation: Any, priority: int | None = None
+) -> Iterator[MessageType]:
+    """Yield the classes of messages in an annotation, each with the priority it states.
+
+    Args:
+        priority: What is stated around it; `Annotated[..., Priority(n)]` inside wins.
+    """
+    annotation = unaliased(annotation)
+    origin: Any = typing.get_origin(annotation)
+    members: tuple[Any, ...] = ()
+    if annotation is None:
+        yield MessageType(types.NoneType, priority)
+    elif annotation is Any:
+        yield MessageType(object, priority)
+    elif isinstance(annotation, typing.TypeVar):
+        bound = object if annotation.__bound__ is None else annotation.__bound__
+        members = annotation.__constraints__ or (bound,)
+    elif origin in {typing.Union, types.UnionType}:
+        members = typing.get_args(annotation)
+    elif origin is Annotated:
+        message, *notes = typing.get_args(annotation)
+        for note in notes:
+            if isinstance(note, Priority):
+                priority = note.value
+        members = (message,)
+    elif isinstance(origin, type):
+        yield MessageType(origin, priority)
+    elif isinstance(annotation, type):
+        yield MessageType(annotation, priority)
+    elif hasattr(annotation, "__supertype__"):  # a `NewType`
+        members = (annotation.__supertype__,)
+    else:
+        raise TypeError(f"{where}: {quoted(annotation)} is not a message class")
+    for member in members:
+        yield from with_priorities(where, member, priority)
+
+
+def check_reply(owner: type[Any], name: str, function: Any, message_type: type[Any]) -> None:
+    """Check that a handler's return type is the reply that its message declares.
+
+    What cannot be decided at run time (type variables, protocols, names imported under
+    TYPE_CHECKING) is left to the type checkers.
+    """
+    declaration = declared(message_type)
+    annotation = signature(function).return_annotation
+    if declaration.reply is Any or annotation is inspect.Signature.empty:
+        return
+    try:
+        evaluated = evaluate(owner, function, annotation)
+    except NameError:
+        return
+    streams = inspect.isasyncgenfunction(function)
+    reply = _streamed(evaluated) if streams else answer_of(evaluated)
+    if reply is not Any and not fits(reply, declaration.reply):
+        raise TypeError(
+            f"{owner.__qualname__}.{name} replies {named(reply)}, but {message_type.__name__} "
+            f"declares {named(declaration.reply)}; change the handler's return annotation, or "
+            f"the message to Message[{named(reply)}]"
+        )
+
+
+def _streamed(annotation: Any) -> Any:
+    """Make list[T] of AsyncIterator[T] and AsyncGenerator[T, ...]: the reply to an ask."""
+    annotation = unaliased(annotation)
+    origin: Any = typing.get_origin(annotation)
+    if isinstance(origin, type) and issubclass(origin, AsyncIterable):
+        return list[typing.get_args(annotation)[0]]  # type: ignore[misc]  # a type made at run time
+    return list
