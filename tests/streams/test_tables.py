@@ -45,8 +45,8 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     """Begin to handle an event, as a consumer does."""
     system = System.here("begin")
 
-    def dead_letter(_batch: Any, _number: int, *letter: Any) -> None:
-        system.dead_letter(*letter)
+    def dead_letter(_batch: Any, _number: int, *details: Any) -> None:
+        system.dead_letter(*details)
 
     consumer: Any = SimpleNamespace(system=system, group="sums", concurrency=concurrency, sources=1)
     consumer.topic = SimpleNamespace(
