@@ -99,7 +99,7 @@ _private = [
 _aliases = [
     *("World", "SimulatedWorld", "TaskOrder", "Kind", "Mode", "Unknown", "Outcome", "Partition"),
     *("Items", "Permission", "Where", "Recoverable", "Anchor", "Script", "Conditions"),
-    *("Retracing", "AnAgent", "Names", "Catalogue", "Layer", "Many", "Member", "Runnable"),
+    *("Retracing", "AnAgent", "Names", "Catalogue", "LayerFlow", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
     *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),

@@ -5,13 +5,16 @@ from __future__ import annotations
 import types
 import typing
 from collections.abc import Awaitable, Coroutine, Generator
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from typing_extensions import is_typeddict
 
 from effactor._module_names import with_public_modules
 from effactor.programs._do import Do
 from effactor.programs._program import Program
+
+Annotation: TypeAlias = Any
+"""A type as a value at run time, such as `int` or `list[str] | None`. Python has no type for it."""
 
 _UNIONS: Final = (typing.Union, types.UnionType)
 # PEP 484's numeric tower: an int is fine where a float is wanted.

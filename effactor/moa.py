@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from functools import reduce
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, final, overload
 
 from effactor._arguments import check_type, count, seconds
@@ -67,11 +66,12 @@ class Directed(Generic[T]):
 
 if TYPE_CHECKING:
 
-    class Layer(Flow[Any, LayerOutput[R]], Generic[R]):
-        """The flow of a layer, for checkers alone.
+    class LayerFlow(Flow[Any, LayerOutput[R]], Generic[R]):
+        """The flow of a layer. This class exists only for type checkers.
 
-        Its input is `Any`, as proposers get a `Directed` or none. To mypy a list of flows of `Any`
-        fits each overload of `moa_tree`, so it would know no result; this name has no `Any`.
+        Its input is `Any`, because proposers may or may not get a `Directed`. If an argument has
+        `Any` in its type, mypy finds that both overloads of `moa_tree` fit, and infers no result.
+        This subclass hides the `Any`.
         """
 
 
@@ -81,14 +81,14 @@ def moa_layer(
     aggregator: Callable[[], Actor[Assignment[Any, LayerOutput[R]]]] | Flow[Any, LayerOutput[R]],
     min_success: int = 1,
     timeout: float | None = None,
-) -> Layer[R]: ...
+) -> LayerFlow[R]: ...
 @overload
 def moa_layer(
     proposers: Iterable[Member],
     aggregator: Callable[[], Actor[Assignment[Any, R]]] | Flow[Any, R],
     min_success: int = 1,
     timeout: float | None = None,
-) -> Layer[R]: ...
+) -> LayerFlow[R]: ...
 def moa_layer(
     proposers: Iterable[Member],
     aggregator: Member,
@@ -114,14 +114,15 @@ def moa_layer(
         ValueError: If there is no proposer, *min_success* is not between 1 and their number, or
             *timeout* is negative or not finite.
     """
-    given = _several("moa_layer: proposers", proposers)
-    members = [_flow_of("proposers", member) for member in given]
+    members = [
+        _flow_of("proposers", member) for member in _listed("moa_layer: proposers", proposers)
+    ]
     if not members:
         raise ValueError("moa_layer: proposers must not be empty")
     count("moa_layer", "min_success", min_success, most=len(members))
-    limit = seconds("moa_layer", "timeout", timeout)
-    if limit is not None:
-        members = [member.timeout(limit) for member in members]
+    seconds("moa_layer", "timeout", timeout)
+    if timeout is not None:
+        members = [member.timeout(timeout) for member in members]
     proposing = pure(directed).flat_map(at_least(min_success, *members))
     return proposing.flat_map(_flow_of("aggregator", aggregator)).map(output)
 
@@ -142,15 +143,19 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
     Raises:
         ValueError: If there is none.
     """
-    given = _several("moa_tree: layers", layers)
-    if not given:
+    flows = _listed("moa_tree: layers", layers)
+    if not flows:
         raise ValueError("moa_tree: layers must not be empty; write [moa_layer(...)]")
-    for layer in given:
+    for layer in flows:
         check_type("moa_tree", "layers", layer, Flow, "results of moa_layer")
-    return reduce(lambda above, layer: above.flat_map(layer), given).map(result)
+    tree = flows[0]
+    for layer in flows[1:]:
+        tree = tree.flat_map(layer)
+    return tree.map(result)
 
 
-# Written flows name these three, so every `Registry` contains them.
+# Written flows name these three, so every `Registry` contains them. Their annotations are `Any`,
+# because `effactor.flow.check` reads them, and they must fit every other step.
 
 
 def directed(given: Any) -> Any:
@@ -172,7 +177,7 @@ def result(answer: Any) -> Any:
     return answer.result if isinstance(answer, LayerOutput) else answer
 
 
-def _several(what: str, given: Iterable[T]) -> list[T]:
+def _listed(what: str, given: Iterable[T]) -> list[T]:
     if isinstance(given, type) or not isinstance(given, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"{what} must be a list, got {quoted(given)}; write [...] around it")
     return list(given)
@@ -198,11 +203,12 @@ class MoASystem:
         Args:
             agent_system: The agent system; None creates a new one.
         """
-        kind, hint = AgentSystem | None, "; leave it out"
-        check_type("MoASystem", "agent_system", agent_system, kind, "an AgentSystem", hint)
+        allowed = AgentSystem | None
+        hint = "; leave it out"
+        check_type("MoASystem", "agent_system", agent_system, allowed, "an AgentSystem", hint)
         self.agent_system: AgentSystem = AgentSystem() if agent_system is None else agent_system
 
-    async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - the word of agents
+    async def run(self, tree: Flow[In, Out], input: In) -> Out:  # noqa: A002 - as in `Task.input`
         """Run a mixture of agents, and return its result.
 
         Args:
@@ -217,7 +223,7 @@ class MoASystem:
     def run_stream(
         self,
         tree: Flow[In, Out],
-        input: In,  # noqa: A002 - the same
+        input: In,  # noqa: A002 - as in `Task.input`
         run_id: str | None = None,
         **options: Unpack[RunOptions],
     ) -> AgentRun[Out]:
@@ -250,6 +256,6 @@ class MoASystem:
         await self.agent_system.__aenter__()
         return self
 
-    async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - as the other takes them
+    async def __aexit__(self, *error: Any) -> None:  # noqa: PYI036 - they are only passed on
         """Shut down the system."""
         await self.agent_system.__aexit__(*error)

@@ -15,7 +15,7 @@ from effactor.cli._targets import load_module
 from effactor.flow import BadFlow, to_mermaid
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
-from effactor.flow._serialization.writing import schema
+from effactor.flow._serialization.schema import schema
 from effactor.programs._typevars import A
 
 if TYPE_CHECKING:

@@ -32,7 +32,8 @@ from effactor.flow._nodes import (
 from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.reading import from_dict
-from effactor.flow._serialization.writing import schema, to_dict
+from effactor.flow._serialization.schema import schema
+from effactor.flow._serialization.writing import to_dict
 from effactor.flow.quorum import QuorumResult
 
 __all__ = [

@@ -1,126 +1,139 @@
 """Check before a run that the output type of each step fits the next step.
 
 The types are those of `AgentActor[input, output]` and of the functions' annotations. An unknown
-type fits everywhere.
+type is `Any`, and fits everywhere.
 """
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Generator
+from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass
 from types import GenericAlias
-from typing import TYPE_CHECKING, Any, TypeAlias, final, get_args, get_origin, get_type_hints
+from typing import Any, NamedTuple, final, get_args, get_origin, get_type_hints
 
 from typing_extensions import override
 
 import effactor._type_hints as type_hints
 import effactor.flow._nodes as nodes
-from effactor._type_hints import union
+from effactor._type_hints import Annotation, union
 from effactor.agents._agent import AgentActor, types_of
-from effactor.flow._flow import Flow, a_flow, is_flow
+from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
 from effactor.flow._nodes import Continue, Done
-from effactor.flow._step_table import STEP_NAMES, as_read, inner_first, numbered
+from effactor.flow._step_table import STEP_NAMES
+from effactor.flow._traversal import chains_inner_first, numbered_places, reading_order
 from effactor.flow.quorum import QuorumResult
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping
+
+class _StepTypes(NamedTuple):
+    """The types of the input and output of a flow or function.
+
+    The input may also be one of the three classes below, which no annotation could express.
+    """
+
+    input: Annotation
+    output: Annotation
 
 
 @dataclass(frozen=True, slots=True)
-class Halves:
-    """What `zip` takes: a pair with a half for each, or one value for both."""
+class _ZipInput:
+    """What `zip` takes: a pair with a half for each flow, or one value for both."""
 
-    left: Any
-    right: Any
+    left: Annotation
+    right: Annotation
 
 
 @dataclass(frozen=True, slots=True)
-class Shared:
+class _CommonInput:
     """What several flows take that get the same value."""
 
-    takers: tuple[Any, ...]
+    inputs: tuple[Annotation, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Each:
+class _ZipAllInput:
     """What `zip_all` takes: a value for each flow."""
 
-    takers: tuple[Any, ...]
+    inputs: tuple[Annotation, ...]
 
 
-def of_agent(agent: Any) -> tuple[Any, Any]:
-    """Return the types of an agent's input and output; `Any` for what is not known."""
-    made: Any = agent if isinstance(agent, type) else _hints(agent).get("return", Any)
-    if not isinstance(made, type) or AgentActor not in made.__mro__:
-        return Any, Any
-    return types_of(made, AgentActor)
+def _types_of_agent(agent: Callable[[], object]) -> _StepTypes:
+    """Return the types of an agent's class, or of the agent that a function returns."""
+    agent_class = agent if isinstance(agent, type) else _hints(agent).get("return", Any)
+    if not isinstance(agent_class, type) or AgentActor not in agent_class.__mro__:
+        return _StepTypes(Any, Any)
+    return _StepTypes(*types_of(agent_class, AgentActor))
 
 
-def of_function(function: Any) -> tuple[Any, Any]:
-    """Return the types of a function's first argument and of its result; `Any` if unknown."""
+def _types_of_function(function: Callable[..., object]) -> _StepTypes:
+    """Return the types of a function's first argument and of its final result."""
     if isinstance(function, type):
-        return Any, function
+        return _StepTypes(Any, function)
     hints = _hints(function)
+    returned = hints.get("return", Any)
     try:
-        parameters = list(inspect.signature(function).parameters.values())
+        parameters = list(inspect.signature(function).parameters)
     except (TypeError, ValueError):
-        return Any, hints.get("return", Any)
-    takes = hints.get(parameters[0].name, Any) if parameters else Any
-    answers = hints.get("return", Any)
-    if get_origin(answers) is Generator:
-        return takes, Any  # perhaps a do-block, perhaps a generator
-    # What an `async def` returns has been awaited, and is not once more.
-    awaited = inspect.iscoroutinefunction(function)
-    return takes, answers if awaited else type_hints.answer_of(answers)
+        return _StepTypes(Any, returned)
+    argument = hints.get(parameters[0], Any) if parameters else Any
+    if get_origin(returned) is Generator:  # it may be a do-block, or an ordinary generator
+        return _StepTypes(argument, Any)
+    if inspect.iscoroutinefunction(function):
+        # A flow awaits the coroutine, but not its result, even if that is awaitable.
+        return _StepTypes(argument, returned)
+    return _StepTypes(argument, type_hints.answer_of(returned))
 
 
-def _hints(function: Any) -> dict[str, Any]:
+def _hints(function: Callable[..., object]) -> dict[str, Annotation]:
     try:
         return get_type_hints(function)
-    except Exception:  # whatever an annotation does that cannot be evaluated here
+    except Exception:  # evaluating a user's annotation may raise anything
         return {}
 
 
-def parts_of(kind: Any) -> tuple[Any, ...]:
-    """Return the types of the parts of a tuple; none for any other type."""
-    return get_args(kind) if get_origin(kind) is tuple else ()
+def _tuple_items(annotation: Annotation) -> tuple[Annotation, ...]:
+    """Return the types of the items of a tuple; none for any other type."""
+    return get_args(annotation) if get_origin(annotation) is tuple else ()
 
 
-def fits(given: Any, wanted: Any) -> bool:
+def _first_item(annotation: Annotation) -> Annotation:
+    items = _tuple_items(annotation)
+    return items[0] if items else Any
+
+
+def _fits(given: Annotation, wanted: Annotation) -> bool:
     """Return whether a value of one type may stand for another; False only if certainly not."""
     match wanted:
-        case Shared(takers):
-            return all(fits(given, taker) for taker in takers)
-        case Halves(left, right):
-            parts = parts_of(given)
-            if len(parts) == 2 and parts[1] is not Ellipsis:  # noqa: PLR2004 - a pair
-                return fits(parts[0], left) and fits(parts[1], right)
-            return fits(given, left) and fits(given, right)
-        case Each(takers):
-            parts = parts_of(given)
-            if not parts or parts[-1] is Ellipsis:
+        case _CommonInput(inputs):
+            return all(_fits(given, input_type) for input_type in inputs)
+        case _ZipInput(left, right):
+            match _tuple_items(given):
+                case (first, second) if second is not Ellipsis:
+                    return _fits(first, left) and _fits(second, right)
+                case _:
+                    return _fits(given, left) and _fits(given, right)
+        case _ZipAllInput(inputs):
+            items = _tuple_items(given)
+            if not items or items[-1] is Ellipsis:
                 return True
-            return len(parts) == len(takers) and all(map(fits, parts, takers))
+            return len(items) == len(inputs) and all(map(_fits, items, inputs))
         case _:
             return type_hints.fits(given, wanted)
 
 
-def named(kind: Any) -> str:
+def _named(annotation: Annotation) -> str:
     """Write a type as people do."""
-    match kind:
-        case Shared(takers):
-            return " and ".join(dict.fromkeys(map(named, takers)))
-        case Halves(left, right):
-            return named(left) if left == right else f"tuple[{named(left)}, {named(right)}]"
-        case Each(takers):
-            return f"tuple[{', '.join(map(named, takers))}]"
+    match annotation:
+        case _CommonInput(inputs):
+            return " and ".join(dict.fromkeys(map(_named, inputs)))
+        case _ZipInput(left, right) if left == right:
+            return _named(left)
+        case _ZipInput(left, right):
+            return f"tuple[{_named(left)}, {_named(right)}]"
+        case _ZipAllInput(inputs):
+            return f"tuple[{', '.join(map(_named, inputs))}]"
         case _:
-            return type_hints.named(kind)
-
-
-Types: TypeAlias = "tuple[Any, Any]"
-"""The input and output types of a flow."""
+            return type_hints.named(annotation)
 
 
 @final
@@ -150,124 +163,164 @@ def check(flow: Flow[Any, Any]) -> tuple[Problem, ...]:
     Returns:
         The problems, in the order of the steps.
     """
-    return Checking({}).whole(a_flow("check", "flow", flow))
+    return FlowChecker({}).check(a_flow("check", "flow", flow))
 
 
-class Checking:
-    """One check. For a flow that was read from a text, *written* has the places of its nodes."""
+class FlowChecker:
+    """Checks one flow.
 
-    def __init__(self, written: Mapping[int, str]) -> None:
-        self._written = written
-        self._types: dict[int, Types] = {}
+    Args:
+        written_places: For a flow that was read from a text, the places of its nodes by their ids.
+    """
+
+    def __init__(self, written_places: Mapping[int, str]) -> None:
+        self._written_places = written_places
+        self._types_by_id: dict[int, _StepTypes] = {}
         self._problems: list[Problem] = []
 
-    def whole(self, flow: Flow[Any, Any]) -> tuple[Problem, ...]:
+    def check(self, flow: AnyFlow) -> tuple[Problem, ...]:
         """Check a flow: inner flows first, without recursion, and each node once."""
-        for chain in inner_first(flow, self._places_of):
+        for chain in chains_inner_first(flow, self._places_of):
             for node, place in chain:
-                if id(node) not in self._types:
-                    self._types[id(node)] = self._of(node, place)
-        return tuple(sorted(self._problems, key=lambda problem: as_read(problem.place)))
+                if id(node) not in self._types_by_id:
+                    self._types_by_id[id(node)] = self._check_node(node, place)
+        return tuple(sorted(self._problems, key=lambda problem: reading_order(problem.place)))
 
-    def _places_of(self, chain: list[Any], place: str) -> list[str]:
-        if id(chain[-1]) not in self._written:
-            return numbered(chain, place)
+    def _places_of(self, chain: list[AnyFlow], place: str) -> list[str]:
+        if id(chain[-1]) not in self._written_places:
+            return numbered_places(chain, place)
         places: list[str] = []
-        at = ""
         for node in reversed(chain):
-            # One that a name stands for has several nodes in one place.
-            at = self._written.get(id(node), at)
-            places.append(at)
-        return places[::-1]
+            # One name in a text may stand for a flow of several nodes. Only its last node has a
+            # written place, and the nodes before it get the same one.
+            place = self._written_places.get(id(node), place)
+            places.append(place)
+        places.reverse()
+        return places
 
-    def _at(self, flow: Any) -> Types:
-        return self._types[id(flow)]
+    def _types_of(self, flow: AnyFlow) -> _StepTypes:
+        """Return the types of a flow that has been checked already."""
+        return self._types_by_id[id(flow)]
 
-    def _fed(self, place: str, taker: Any, given: Any, but: str = "the step before returns") -> Any:
-        """Check that a flow or a function takes a type, and return the type of its output."""
-        takes, answers = self._at(taker) if is_flow(taker) else of_function(taker)
-        if not fits(given, takes):
-            self._problems.append(Problem(place, f"takes {named(takes)}, but {but} {named(given)}"))
-        return answers
+    def _check_input(
+        self,
+        place: str,
+        receiver: AnyFlow | Callable[..., object],
+        given: Annotation,
+        origin: str = "the step before returns",
+    ) -> Annotation:
+        """Check that a flow or a function takes a type, and return the type of its output.
 
-    def _of(self, node: Any, place: str) -> Types:
-        """Return the input and output types of a node, from those of its parts."""
+        Args:
+            origin: Says in a problem where the value comes from.
+        """
+        types = self._types_of(receiver) if is_flow(receiver) else _types_of_function(receiver)
+        if not _fits(given, types.input):
+            what = f"takes {_named(types.input)}, but {origin} {_named(given)}"
+            self._problems.append(Problem(place, what))
+        return types.output
+
+    def _check_node(self, node: AnyFlow, place: str) -> _StepTypes:
+        """Check a node whose parts have been checked, and return its types."""
         match node:
-            case nodes.Agent():
-                return of_agent(node.agent)
-            case nodes.Pure():
-                return of_function(node.function)
-            case nodes.Zip():
-                (one, first), (other, second) = self._at(node.source), self._at(node.right)
-                return Halves(one, other), GenericAlias(tuple, (first, second))
-            case _ if hasattr(node, "flows"):
-                takers, answers = zip(*map(self._at, node.flows), strict=True)
-                if isinstance(node, nodes.ZipAll):
-                    return Each(takers), list
-                kinds = {nodes.Broadcast: GenericAlias(tuple, answers), nodes.AtLeast: QuorumResult}
-                return Shared(takers), kinds.get(node.__class__) or union(answers)
-            case nodes.Loop() | nodes.LoopWithState():
-                return self._loop(node, place)
-            case nodes.FallbackTo():
-                (takes, given), (accepts, answer) = self._at(node.source), self._at(node.fallback)
-                return Shared((takes, accepts)), union((given, answer))
+            case nodes.AgentStep():
+                return _types_of_agent(node.agent)
+            case nodes.PureStep():
+                return _types_of_function(node.function)
+            case nodes.ZipStep():
+                left = self._types_of(node.source)
+                right = self._types_of(node.right)
+                pair = GenericAlias(tuple, (left.output, right.output))
+                return _StepTypes(_ZipInput(left.input, right.input), pair)
+            case _ if isinstance(node, nodes.ConcurrentStep):
+                return self._types_of_concurrent(node)
+            case nodes.LoopStep() | nodes.LoopWithStateStep():
+                return self._check_loop(node, place)
+            case nodes.FallbackToStep():
+                source = self._types_of(node.source)
+                fallback = self._types_of(node.fallback)
+                common_input = _CommonInput((source.input, fallback.input))
+                return _StepTypes(common_input, union((source.output, fallback.output)))
+            case nodes.MethodStep():
+                source = self._types_of(node.source)
+                return _StepTypes(source.input, self._check_method(node, place, source.output))
             case _:
-                takes, given = self._at(node.source)
-                return takes, self._step(node, place, given)
+                return _StepTypes(Any, Any)
 
-    def _step(self, node: Any, place: str, given: Any) -> Any:
-        """Check a step that gets the output of the flow before it, and return its output type."""
-        at = f"{place}.{STEP_NAMES.get(node.__class__)}"
+    def _types_of_concurrent(self, node: nodes.ConcurrentStep) -> _StepTypes:
+        inputs = tuple(self._types_of(flow).input for flow in node.flows)
+        outputs = tuple(self._types_of(flow).output for flow in node.flows)
         match node:
-            case nodes.Map():
-                return self._fed(at, node.function, given)
-            case nodes.FlatMap() if is_flow(node.next):
-                return self._fed(place, node.next, given)
-            case nodes.FlatMap():
-                self._fed(at, node.next, given)
+            case nodes.ZipAllStep():
+                return _StepTypes(_ZipAllInput(inputs), list)
+            case nodes.BroadcastStep():
+                return _StepTypes(_CommonInput(inputs), GenericAlias(tuple, outputs))
+            case nodes.AtLeastStep():
+                return _StepTypes(_CommonInput(inputs), QuorumResult)
+            case nodes.RaceStep() | nodes.FirstSuccessStep():
+                return _StepTypes(_CommonInput(inputs), union(outputs))
+
+    def _check_method(
+        self, node: nodes.MethodStep, node_place: str, given: Annotation
+    ) -> Annotation:
+        """Check a step after a flow whose output is a *given*, and return its own output type."""
+        place = f"{node_place}.{STEP_NAMES.get(type(node))}"
+        match node:
+            case nodes.MapStep():
+                return self._check_input(place, node.function, given)
+            case nodes.FlatMapStep() if is_flow(node.next):
+                return self._check_input(node_place, node.next, given)
+            case nodes.FlatMapStep():
+                self._check_input(place, node.next, given)
                 return Any
-            case nodes.Branch():
-                return self._branch(node, at, given)
-            case nodes.BranchOn():
-                self._fed(f"{at}.predicate", node.predicate, given)
-                then = self._fed(f"{at}.then", node.then, given)
-                return union((then, self._fed(f"{at}.otherwise", node.otherwise, given)))
-            case nodes.Recover() | nodes.RecoverWith():
-                return union((given, self._fed(at, node.handler, Exception, "a failure is")))
-            case nodes.DivertTo() | nodes.Notify() | nodes.Tap():
-                self._fed(at, node.side, given)
-            case nodes.Guard():
-                answer = self._fed(at, node.check, given)
-                if not fits(answer, bool):
-                    what = f"must return true or false, but returns {named(answer)}"
-                    self._problems.append(Problem(at, what))
-            case nodes.Filter(predicate=function) | nodes.AndThen(callback=function):
-                self._fed(at, function, given)
+            case nodes.BranchStep():
+                return self._check_branch(node, place, given)
+            case nodes.BranchOnStep():
+                self._check_input(f"{place}.predicate", node.predicate, given)
+                then = self._check_input(f"{place}.then", node.then, given)
+                otherwise = self._check_input(f"{place}.otherwise", node.otherwise, given)
+                return union((then, otherwise))
+            case nodes.RecoverStep() | nodes.RecoverWithStep():
+                recovered = self._check_input(place, node.handler, Exception, "a failure is")
+                return union((given, recovered))
+            case nodes.DivertToStep() | nodes.NotifyStep() | nodes.TapStep():
+                self._check_input(place, node.side, given)
+            case nodes.GuardStep():
+                answer = self._check_input(place, node.check, given)
+                if not _fits(answer, bool):
+                    what = f"must return true or false, but returns {_named(answer)}"
+                    self._problems.append(Problem(place, what))
+            case nodes.FilterStep(predicate=function) | nodes.AndThenStep(callback=function):
+                self._check_input(place, function, given)
             case _:
                 pass  # timeout, retry and concurrency take any value
         return given
 
-    def _branch(self, node: Any, place: str, given: Any) -> Any:
-        answers: list[Any] = []
-        for case, following in node.mapping:
-            at = f"{place}.{case.__name__}"
-            answers.append(self._fed(at, following, case, "this branch is for"))
-            members = (given, *get_args(given))  # of a union
-            if not any(fits(case, member) or fits(member, case) for member in members):
-                what = f"never runs: the step before returns {named(given)}"
-                self._problems.append(Problem(at, what))
-        return union(tuple(answers))
+    def _check_branch(self, node: nodes.BranchStep, place: str, given: Annotation) -> Annotation:
+        possible_types = (given, *get_args(given))  # with the members of a union
+        outputs: list[Annotation] = []
+        for case, flow in node.mapping:
+            case_place = f"{place}.{case.__name__}"
+            outputs.append(self._check_input(case_place, flow, case, "this branch is for"))
+            if not any(
+                _fits(case, possible) or _fits(possible, case) for possible in possible_types
+            ):
+                what = f"never runs: the step before returns {_named(given)}"
+                self._problems.append(Problem(case_place, what))
+        return union(tuple(outputs))
 
-    def _loop(self, node: Any, place: str) -> Types:
-        kind: Any = node.__class__
-        takes, answers = self._at(node.body)
-        if kind is nodes.LoopWithState:  # both are pairs, with the state last
-            takes, answers = ((*parts_of(each), Any)[0] for each in (takes, answers))
-        origin: Any = get_origin(answers)
-        members = () if origin in {None, Continue, Done} else get_args(answers)
-        steps = members or (answers,)
-        if not all(fits(step, union((Continue, Done))) for step in steps):
-            what = f"must return Continue or Done, but returns {named(answers)}"
-            self._problems.append(Problem(f"{place}.{STEP_NAMES[kind]}.body", what))
-        done = [step for step in steps if get_origin(step) is Done]
-        return takes, get_args(done[0])[0] if len(done) == 1 else Any
+    def _check_loop(self, node: nodes.LoopStep | nodes.LoopWithStateStep, place: str) -> _StepTypes:
+        body = self._types_of(node.body)
+        if isinstance(node, nodes.LoopWithStateStep):
+            # Its input and its output are pairs, with the state last.
+            body = _StepTypes(_first_item(body.input), _first_item(body.output))
+        outcomes: tuple[Annotation, ...] = (body.output,)
+        if get_origin(body.output) not in {None, Continue, Done} and get_args(body.output):
+            outcomes = get_args(body.output)  # the members of a union
+        if not all(_fits(outcome, union((Continue, Done))) for outcome in outcomes):
+            what = f"must return Continue or Done, but returns {_named(body.output)}"
+            self._problems.append(Problem(f"{place}.{STEP_NAMES[type(node)]}.body", what))
+        done_types = [outcome for outcome in outcomes if get_origin(outcome) is Done]
+        if len(done_types) != 1:
+            return _StepTypes(body.input, Any)
+        return _StepTypes(body.input, get_args(done_types[0])[0])

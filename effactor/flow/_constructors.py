@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from copy import deepcopy
-from typing import Any, overload
+from typing import Any, Final, overload
 
 from typing_extensions import TypeVar
 
@@ -15,7 +15,7 @@ from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.agents._agent import AgentActor, check_agent
 from effactor.agents._task import Assignment
-from effactor.flow._flow import Flow, a_flow, a_function
+from effactor.flow._flow import AnyFlow, Flow, a_flow, a_function
 from effactor.flow._nodes import Continue, Done
 from effactor.flow.quorum import QuorumResult
 from effactor.programs._operation import check_spawn
@@ -33,6 +33,8 @@ O2 = TypeVar("O2")
 O3 = TypeVar("O3")
 O4 = TypeVar("O4")
 O5 = TypeVar("O5")
+
+_INHERITED_INIT: Final = inspect.getattr_static(AgentActor, "__init__")
 
 
 def agent(
@@ -55,7 +57,8 @@ def agent(
     """
     check_spawn("agent", agent, None, "agent")
     check_agent("agent", agent)
-    return nodes.Agent(a_factory("agent", agent), seconds("agent", "timeout", timeout))
+    _check_needs_no_argument(agent)
+    return nodes.AgentStep(agent, seconds("agent", "timeout", timeout))
 
 
 @overload
@@ -72,7 +75,7 @@ def pure(function: Callable[[Any], Any]) -> Flow[Any, Any]:
     Returns:
         A flow that returns the result of the function, or fails with its exception.
     """
-    return nodes.Pure(a_function("pure", "function", function, "the output"))
+    return nodes.PureStep(a_function("pure", "function", function, "the output"))
 
 
 def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I, O]:
@@ -89,7 +92,7 @@ def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I,
     Raises:
         ValueError: If *max_iter* is less than 1.
     """
-    return nodes.Loop(a_flow("loop", "body", body), count("loop", "max_iter", max_iter))
+    return nodes.LoopStep(a_flow("loop", "body", body), count("loop", "max_iter", max_iter))
 
 
 @overload
@@ -114,7 +117,7 @@ def loop_with_state(
     max_iter: int = 10,
 ) -> Flow[I, O]: ...
 def loop_with_state(
-    body: Flow[Any, Any], *, init_state: Any = None, max_iter: int = 10
+    body: Flow[Any, Any], *, init_state: object = None, max_iter: int = 10
 ) -> Flow[Any, Any]:
     """Run a flow repeatedly until it returns `Done`, with a state for the next round.
 
@@ -133,12 +136,12 @@ def loop_with_state(
             whole number.
         ValueError: If *max_iter* is less than 1.
     """
-    source = a_flow("loop_with_state", "body", body)
-    most = count("loop_with_state", "max_iter", max_iter)
-    return nodes.LoopWithState(source, _copied(init_state), most)
+    a_flow("loop_with_state", "body", body)
+    count("loop_with_state", "max_iter", max_iter)
+    return nodes.LoopWithStateStep(body, _copied(init_state), max_iter)
 
 
-def _copied(state: Any) -> Any:
+def _copied(state: object) -> object:
     """Copy a state, so that later changes to the original do not affect the flow."""
     try:
         return state if callable(state) else deepcopy(state)
@@ -178,7 +181,7 @@ def broadcast(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     Raises:
         ValueError: If there are fewer than two flows.
     """
-    return nodes.Broadcast(all_flows("broadcast", flows, 2))
+    return nodes.BroadcastStep(_checked_flows("broadcast", flows, least=2))
 
 
 @overload
@@ -215,7 +218,7 @@ def zip_all(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     Raises:
         ValueError: If there are fewer than two flows.
     """
-    return nodes.ZipAll(all_flows("zip_all", flows, 2))
+    return nodes.ZipAllStep(_checked_flows("zip_all", flows, least=2))
 
 
 @overload
@@ -245,7 +248,7 @@ def race(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     Raises:
         ValueError: If there are fewer than two flows.
     """
-    return nodes.Race(all_flows("race", flows, 2))
+    return nodes.RaceStep(_checked_flows("race", flows, least=2))
 
 
 @overload
@@ -275,7 +278,7 @@ def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
     Raises:
         ValueError: If there are fewer than two flows.
     """
-    return nodes.FirstSuccess(all_flows("first_success", flows, 2))
+    return nodes.FirstSuccessStep(_checked_flows("first_success", flows, least=2))
 
 
 @overload
@@ -308,45 +311,48 @@ def at_least(needed: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
     Raises:
         ValueError: If *needed* is less than 1 or more than there are flows, or there is not a flow.
     """
-    given = all_flows("at_least", flows)
-    return nodes.AtLeast(count("at_least", "needed", needed, most=len(given)), given)
+    _checked_flows("at_least", flows)
+    count("at_least", "needed", needed, most=len(flows))
+    return nodes.AtLeastStep(needed, flows)
 
 
-def lacks(factory: Any) -> str | None:
+def missing_argument(factory: Callable[..., object]) -> str | None:
     """Return the first argument that a call without arguments lacks; None if none is known."""
-    inherited: Any = AgentActor
-    if getattr(factory, "__init__", None) is inherited.__init__:
-        return None  # the usual case, much faster
+    # Most agents have no `__init__` of their own, and `inspect.signature` is slow.
+    if getattr(factory, "__init__", None) is _INHERITED_INIT:
+        return None
     try:
         parameters = inspect.signature(factory).parameters.values()
     except (TypeError, ValueError):
         return None
-    free = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
-    needed = (each for each in parameters if each.default is each.empty and each.kind not in free)
-    return next((each.name for each in needed), None)
+    for parameter in parameters:
+        is_variadic = parameter.kind in {parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD}
+        if parameter.default is parameter.empty and not is_variadic:
+            return parameter.name
+    return None
 
 
-def a_factory(where: str, value: Any) -> Any:
-    """Return *value* if it makes something without arguments."""
-    lacking = lacks(value)
-    if lacking is None:
-        return value
-    name = getattr(value, "__name__", None) or quoted(value)
-    makes_none = f" if it makes an agent, or else map({name}) or pure({name})"
+def _check_needs_no_argument(factory: Callable[..., object]) -> None:
+    argument = missing_argument(factory)
+    if argument is None:
+        return
+    name = getattr(factory, "__name__", None) or quoted(factory)
+    advice = f"write lambda: {name}(...)"
+    if not isinstance(factory, type):
+        advice += f" if it makes an agent, or else map({name}) or pure({name})"
     raise TypeError(
-        f"{where}: {name} needs the argument {lacking!r}, but agents are created without any; "
-        f"write lambda: {name}(...){'' if isinstance(value, type) else makes_none}"
+        f"agent: {name} needs the argument {argument!r}, but agents are created without any; "
+        f"{advice}"
     )
 
 
-def all_flows(where: str, flows: Iterable[Any], least: int = 1) -> tuple[Flow[Any, Any], ...]:
-    """Return *flows* if they are flows, and at least *least*."""
-    given = tuple(flows)
-    if len(given) == 1 and isinstance(given[0], list | tuple):
+def _checked_flows(where: str, flows: tuple[object, ...], least: int = 1) -> tuple[AnyFlow, ...]:
+    """Return *flows* if they are flows, and there are at least *least* of them."""
+    if len(flows) == 1 and isinstance(flows[0], list | tuple):
         raise TypeError(
             f"{where}: expected flows as separate arguments, got a collection; write *flows"
         )
-    if len(given) < least:
+    if len(flows) < least:
         plural = "s" if least > 1 else ""
-        raise ValueError(f"{where}: expected at least {least} flow{plural}, got {len(given)}")
-    return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(given))
+        raise ValueError(f"{where}: expected at least {least} flow{plural}, got {len(flows)}")
+    return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(flows))

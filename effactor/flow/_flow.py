@@ -8,7 +8,7 @@ converts it to a program, which runs in every interpreter. Flows compose as arro
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final, Generic, overload
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, overload
 
 from typing_extensions import TypeIs, TypeVar
 
@@ -36,17 +36,18 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
 
     __slots__ = ()
 
-    if not TYPE_CHECKING:  # to type checkers it would permit what it refuses
+    # Type checkers must not see `__setattr__`: they would then accept any assignment.
+    if not TYPE_CHECKING:
 
         def __setattr__(self, name: str, value: object) -> None:
             """Set each field only once, because flows are immutable."""
             if hasattr(self, name):
-                raise AttributeError(_frozen(self, name))
+                raise AttributeError(_immutable_text(self, name))
             object.__setattr__(self, name, value)
 
         def __delattr__(self, name: str) -> None:
             """Raise an error, because flows are immutable."""
-            raise AttributeError(_frozen(self, name))
+            raise AttributeError(_immutable_text(self, name))
 
     @overload
     def map(self, function: Callable[[O_co], Awaitable[O2]]) -> Flow[I_contra, O2]: ...
@@ -61,7 +62,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.Map(self, a_function("map", "function", function, "the new output"))
+        return nodes.MapStep(self, a_function("map", "function", function, "the new output"))
 
     def flat_map(
         self,
@@ -78,7 +79,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         if isinstance(next, type) or not callable(next):
             a_flow("flat_map", "next", next)
-        return nodes.FlatMap(self, next)
+        return nodes.FlatMapStep(self, next)
 
     # Two flows that take a text take a text or a pair of texts. The second overload is for a left
     # one that takes more than the right, such as a zip. To pyright the first seems to cover all
@@ -106,7 +107,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             one element; any other input goes to both. (`broadcast` always gives the whole input to
             both.) The first failure interrupts the other flow at once.
         """
-        return nodes.Zip(self, a_flow("zip", "other", other))
+        return nodes.ZipStep(self, a_flow("zip", "other", other))
 
     def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
         """Continue with a flow that depends on the type of the output.
@@ -121,7 +122,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is empty.
         """
-        return nodes.Branch(self, cases(mapping))
+        return nodes.BranchStep(self, _checked_cases(mapping))
 
     def branch_on(
         self,
@@ -141,7 +142,8 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         a_function("branch_on", "predicate", predicate, "true or false")
         a_flow("branch_on", "then", then)
-        return nodes.BranchOn(self, predicate, then, a_flow("branch_on", "otherwise", otherwise))
+        a_flow("branch_on", "otherwise", otherwise)
+        return nodes.BranchOnStep(self, predicate, then, otherwise)
 
     @overload
     def recover(
@@ -158,7 +160,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.Recover(self, a_function("recover", "handler", handler, "another output"))
+        return nodes.RecoverStep(self, a_function("recover", "handler", handler, "another output"))
 
     def recover_with(self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow if this one fails.
@@ -169,7 +171,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.RecoverWith(self, a_flow("recover_with", "handler", handler))
+        return nodes.RecoverWithStep(self, a_flow("recover_with", "handler", handler))
 
     def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow with the same input if this one fails.
@@ -180,7 +182,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.FallbackTo(self, a_flow("fallback_to", "fallback", fallback))
+        return nodes.FallbackToStep(self, a_flow("fallback_to", "fallback", fallback))
 
     def divert_to(
         self, side: Flow[O_co, Any], when: Callable[[O_co], bool | Awaitable[bool]]
@@ -196,7 +198,8 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow with the same output.
         """
         a_flow("divert_to", "side", side)
-        return nodes.DivertTo(self, side, a_function("divert_to", "when", when, "true or false"))
+        a_function("divert_to", "when", when, "true or false")
+        return nodes.DivertToStep(self, side, when)
 
     def notify(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Also pass the output to another flow, which runs in the background.
@@ -208,7 +211,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.Notify(self, a_flow("notify", "side", side))
+        return nodes.NotifyStep(self, a_flow("notify", "side", side))
 
     def tap(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Run another flow with the output, then continue with the same output.
@@ -219,7 +222,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.Tap(self, a_flow("tap", "side", side))
+        return nodes.TapStep(self, a_flow("tap", "side", side))
 
     def guard(self, check: Flow[O_co, bool]) -> Flow[I_contra, O_co]:
         """Check the output with another flow, and fail if the check returns False.
@@ -230,7 +233,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `GuardFailed`.
         """
-        return nodes.Guard(self, a_flow("guard", "check", check))
+        return nodes.GuardStep(self, a_flow("guard", "check", check))
 
     def filter(self, predicate: Callable[[O_co], bool | Awaitable[bool]]) -> Flow[I_contra, O_co]:
         """Check the output with a function, and fail if the function returns false.
@@ -241,7 +244,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `FilterFailed`.
         """
-        return nodes.Filter(self, a_function("filter", "predicate", predicate, "true or false"))
+        return nodes.FilterStep(self, a_function("filter", "predicate", predicate, "true or false"))
 
     def and_then(self, callback: Callable[[O_co], object]) -> Flow[I_contra, O_co]:
         """Call a function with the output, and keep the output.
@@ -252,7 +255,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.AndThen(self, a_function("and_then", "callback", callback, "nothing"))
+        return nodes.AndThenStep(self, a_function("and_then", "callback", callback, "nothing"))
 
     def timeout(self, seconds: float) -> Flow[I_contra, O_co]:
         """Interrupt this flow after a time limit.
@@ -266,7 +269,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        return nodes.Timeout(self, number("timeout", "seconds", seconds))
+        return nodes.TimeoutStep(self, number("timeout", "seconds", seconds))
 
     def retry(self, schedule: Schedule[Exception] | int) -> Flow[I_contra, O_co]:
         """Run this flow again with the same input after a failure.
@@ -281,7 +284,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is a negative number.
         """
-        return nodes.Retry(self, checked_schedule("retry", schedule))
+        return nodes.RetryStep(self, checked_schedule("retry", schedule))
 
     def concurrency(self, limit: int) -> Flow[I_contra, O_co]:
         """Limit the number of agents of this flow that run at the same time.
@@ -295,9 +298,9 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is less than 1.
         """
-        return nodes.Concurrency(self, count("concurrency", "limit", limit))
+        return nodes.ConcurrencyStep(self, count("concurrency", "limit", limit))
 
-    def to_program(self, input: I_contra) -> Program[O_co, Exception]:  # noqa: A002 - the word of agents
+    def to_program(self, input: I_contra) -> Program[O_co, Exception]:  # noqa: A002 - as in `Task.input`
         """Convert this flow to a program.
 
         Args:
@@ -306,14 +309,18 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A program that returns the output, or fails.
         """
-        return semantics.program_of(self, input)
+        return conversion.program_of(self, input)
 
 
-def _frozen(flow: object, name: str) -> str:
+AnyFlow: TypeAlias = Flow[Any, Any]
+"""A flow whose input and output the code does not inspect."""
+
+
+def _immutable_text(flow: object, name: str) -> str:
     return f"cannot change {name} of a {type(flow).__name__}: flows are immutable; create a new one"
 
 
-INSTEAD: Final = {
+METHOD_FOR_FLOWS: Final = {
     "pure": "agent",
     "map": "flat_map",
     "flat_map": "flat_map",
@@ -321,7 +328,7 @@ INSTEAD: Final = {
     "and_then": "tap",
     "recover": "recover_with",
 }
-"""Of methods that take a function: the one that does the same with an agent or a flow."""
+"""For each method that takes a function, the one that does the same with an agent or a flow."""
 
 
 def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
@@ -329,39 +336,43 @@ def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
     return isinstance(value, Flow)
 
 
-def is_agent(value: object) -> bool:
+def is_agent(value: object) -> TypeIs[type[AgentActor[Any, Any]]]:
     """Return whether *value* is an agent's class."""
     return isinstance(value, type) and issubclass(value, AgentActor)
 
 
-def a_flow(where: str, argument: str, value: Any) -> Flow[Any, Any]:
+def a_flow(where: str, argument: str, value: object) -> AnyFlow:
     """Return *value* if it is a flow."""
     if is_flow(value):
         return value
     hint = ""
     if is_agent(value):
         hint = f"; write agent({value.__name__})"
+    elif isinstance(value, type):
+        hint = f"; write pure({value.__name__})"
     elif callable(value):
-        hint = f"; write pure({value.__name__ if isinstance(value, type) else 'function'})"
+        hint = "; write pure(function)"
     raise TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")
 
 
-def a_function(where: str, argument: str, value: Any, result: str) -> Any:
+def a_function(where: str, argument: str, value: object, result: str) -> Callable[..., Any]:
     """Return *value* if it is a function; *result* says in words what it must return."""
     if callable(value) and not is_agent(value):
         return value
     hint = ""
-    if where in INSTEAD and is_flow(value):
-        hint = f"; {INSTEAD[where]} takes a flow"
-    elif where in INSTEAD and is_agent(value):
-        made = f"agent({value.__name__})"
-        hint = f"; write {made if where == 'pure' else f'{INSTEAD[where]}({made})'}"
+    if where in METHOD_FOR_FLOWS and is_flow(value):
+        hint = f"; {METHOD_FOR_FLOWS[where]} takes a flow"
+    elif where in METHOD_FOR_FLOWS and is_agent(value):
+        call = f"agent({value.__name__})"
+        if where != "pure":
+            call = f"{METHOD_FOR_FLOWS[where]}({call})"
+        hint = f"; write {call}"
     raise TypeError(
         f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}{hint}"
     )
 
 
-def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]], ...]:
+def _checked_cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]], ...]:
     """Return the pairs of a mapping of types to flows."""
     check_type("branch", "mapping", mapping, Mapping, "a dict of types and flows")
     if not mapping:
@@ -370,7 +381,7 @@ def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]],
     for kind, flow in mapping.items():
         check_type("branch", "the keys of mapping", kind, type, "types")
         try:
-            isinstance(None, kind)
+            isinstance(None, kind)  # raises for such types as `Any` and a TypedDict
         except TypeError as error:
             raise TypeError(
                 f"branch: the keys of mapping must be types for isinstance, got {quoted(kind)}: "
@@ -382,4 +393,4 @@ def cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[Any, Any]],
 
 # At the end, because these modules need `Flow`.
 import effactor.flow._nodes as nodes  # noqa: E402
-import effactor.flow._semantics as semantics  # noqa: E402
+import effactor.flow._to_program as conversion  # noqa: E402

@@ -7,21 +7,18 @@ names of their fields are those of the written forms, except that an agent's `ti
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, final
+from typing import Any, Generic, TypeAlias, final
 
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
+from effactor.actors._actor import Actor
 from effactor.errors import EffactorError, with_fields
 from effactor.flow._flow import Flow
 from effactor.flow._step_table import step
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from effactor.actors._actor import Actor
-    from effactor.schedules._schedule import Schedule
+from effactor.schedules._schedule import Schedule
 
 A_co = TypeVar("A_co", covariant=True)
 
@@ -51,12 +48,13 @@ class Done(Generic[A_co]):
     value: A_co
 
 
-# The types between two nodes are existential, which Python cannot spell: hence Any.
+# Python cannot express that the output of one node has the type of the next node's input, so the
+# nodes use `Any`. `@step` finds the kind of each field by the text of its annotation.
 
 
 # Not in the table of steps: an agent is written as its name alone.
 @dataclass(slots=True, eq=False, repr=False)
-class Agent(Flow[Any, Any]):
+class AgentStep(Flow[Any, Any]):
     """Run a new *agent* for a task; *time_limit* is in seconds, None for no limit."""
 
     agent: Callable[[], Actor[Any]]
@@ -64,50 +62,54 @@ class Agent(Flow[Any, Any]):
 
 
 @step("pure", "Applies a function to the input")
-class Pure(Flow[Any, Any]):
+class PureStep(Flow[Any, Any]):
     """Apply *function* to the input."""
 
     function: Callable[[Any], Any]
 
 
 @step("zip_all", "Runs flows concurrently, each with its own input")
-class ZipAll(Flow[Any, Any]):
+class ZipAllStep(Flow[Any, Any]):
     """Run *flows* concurrently, each with an input of its own."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("broadcast", "Runs flows concurrently with the same input")
-class Broadcast(Flow[Any, Any]):
+class BroadcastStep(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, and return all outputs."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("race", "Returns the output or failure of the first flow that ends")
-class Race(Flow[Any, Any]):
+class RaceStep(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, and end as the first of them to end does."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("first_success", "Returns the first successful output")
-class FirstSuccess(Flow[Any, Any]):
+class FirstSuccessStep(Flow[Any, Any]):
     """Run *flows* concurrently with the same input, until one of them succeeds."""
 
     flows: tuple[Flow[Any, Any], ...]
 
 
 @step("at_least", "Requires a number of successful flows")
-class AtLeast(Flow[Any, Any]):
+class AtLeastStep(Flow[Any, Any]):
     """Run *flows* concurrently with the same input; *needed* of them have to succeed."""
 
     needed: int
     flows: tuple[Flow[Any, Any], ...]
 
 
+ConcurrentStep: TypeAlias = ZipAllStep | BroadcastStep | RaceStep | FirstSuccessStep | AtLeastStep
+"""A step that runs several `flows` concurrently."""
+
+
 @step("loop", "Repeats a flow until Done")
-class Loop(Flow[Any, Any]):
+class LoopStep(Flow[Any, Any]):
     """Run *body* repeatedly with the value of each `Continue`, until it returns `Done`."""
 
     body: Flow[Any, Any]
@@ -115,57 +117,57 @@ class Loop(Flow[Any, Any]):
 
 
 @step("loop_with_state", "Repeats a flow until Done, with a state")
-class LoopWithState(Flow[Any, Any]):
-    """Like `Loop`, with a state that each round passes to the next."""
+class LoopWithStateStep(Flow[Any, Any]):
+    """Like `LoopStep`, with a state that each round passes to the next."""
 
     body: Flow[Any, Any]
-    init_state: Any  # a value, or a function that makes the state of a run
+    init_state: object  # a value, or a function that makes the state of a run
     max_iter: int
 
 
 @dataclass(slots=True, eq=False, repr=False)
-class Method(Flow[Any, Any]):
+class MethodStep(Flow[Any, Any]):
     """A step that a method of the flow *source* makes. It is written after that flow."""
 
     source: Flow[Any, Any]
 
 
-class Following(Method):
+class FollowingStep(MethodStep):
     """A step that runs after *source*, with its output."""
 
     __slots__ = ()
 
 
 @step("zip", "Runs another flow concurrently with the steps before")
-class Zip(Method):
+class ZipStep(MethodStep):
     """Run *source* and *right* at once: each with its half of a pair, or both with the input."""
 
     right: Flow[Any, Any]
 
 
 @step("map", "Applies a function to the output")
-class Map(Following):
+class MapStep(FollowingStep):
     """Apply *function* to the output of *source*."""
 
     function: Callable[[Any], Any]
 
 
 @step("flat_map", "Continues with a flow, or with the flow that a function returns")
-class FlatMap(Following):
+class FlatMapStep(FollowingStep):
     """Pass the output of *source* to *next*: a flow, or a function that returns a flow."""
 
     next: Flow[Any, Any] | Callable[[Any], Any]
 
 
 @step("branch", "Continues with the flow for the type of the output")
-class Branch(Following):
+class BranchStep(FollowingStep):
     """Continue with the first flow of *mapping* whose type matches the output of *source*."""
 
     mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...]
 
 
 @step("branch_on", "Continues with one of two flows")
-class BranchOn(Following):
+class BranchOnStep(FollowingStep):
     """Continue with *then* if *predicate* is true for the output of *source*, else *otherwise*."""
 
     predicate: Callable[[Any], Any]
@@ -174,28 +176,28 @@ class BranchOn(Following):
 
 
 @step("recover", "Returns another output after a failure")
-class Recover(Method):
+class RecoverStep(MethodStep):
     """If *source* fails, return the result of *handler* for the exception."""
 
     handler: Callable[[Any], Any]
 
 
 @step("recover_with", "Runs a flow with the exception after a failure")
-class RecoverWith(Method):
+class RecoverWithStep(MethodStep):
     """If *source* fails, run the flow *handler* with the exception."""
 
     handler: Flow[Any, Any]
 
 
 @step("fallback_to", "Runs a flow with the same input after a failure")
-class FallbackTo(Method):
+class FallbackToStep(MethodStep):
     """If *source* fails, run *fallback* with the same input."""
 
     fallback: Flow[Any, Any]
 
 
 @step("divert_to", "Runs a flow in the background for some outputs")
-class DivertTo(Following):
+class DivertToStep(FollowingStep):
     """Run *side* in the background with the output of *source*, if *when* returns true."""
 
     side: Flow[Any, Any]
@@ -203,56 +205,56 @@ class DivertTo(Following):
 
 
 @step("notify", "Runs a flow in the background with the output")
-class Notify(Following):
+class NotifyStep(FollowingStep):
     """Run *side* in the background with the output of *source*."""
 
     side: Flow[Any, Any]
 
 
 @step("tap", "Runs a flow with the output, and keeps the output")
-class Tap(Following):
+class TapStep(FollowingStep):
     """Run *side* with the output of *source*, then continue with the same output."""
 
     side: Flow[Any, Any]
 
 
 @step("guard", "Fails unless a flow returns true for the output")
-class Guard(Following):
+class GuardStep(FollowingStep):
     """Return the output of *source* if the flow *check* returns true, else fail."""
 
     check: Flow[Any, Any]
 
 
 @step("filter", "Fails unless a function returns true for the output")
-class Filter(Following):
+class FilterStep(FollowingStep):
     """Return the output of *source* if *predicate* returns true, else fail."""
 
     predicate: Callable[[Any], Any]
 
 
 @step("and_then", "Calls a function with the output")
-class AndThen(Following):
+class AndThenStep(FollowingStep):
     """Call *callback* with the output of *source*, and keep that output."""
 
     callback: Callable[[Any], Any]
 
 
 @step("timeout", "Limits the time of the steps before, in seconds")
-class Timeout(Method):
+class TimeoutStep(MethodStep):
     """Interrupt *source* after *seconds*, and fail."""
 
     seconds: float
 
 
 @step("retry", "Repeats the steps before after a failure")
-class Retry(Method):
+class RetryStep(MethodStep):
     """Run *source* again with the same input after a failure, until *schedule* ends."""
 
     schedule: Schedule[Any]
 
 
 @step("concurrency", "Limits the number of concurrent agents in the steps before")
-class Concurrency(Method):
+class ConcurrencyStep(MethodStep):
     """Limit the number of agents in *source* that run at the same time to *limit*."""
 
     limit: int
@@ -317,10 +319,10 @@ class NoBranch(EffactorError, LookupError):
 
     @override
     def __str__(self) -> str:
-        known = ", ".join(kind.__name__ for kind in self.types)
+        names = ", ".join(kind.__name__ for kind in self.types)
         return (
             f"branch: no flow for {type(self.value).__name__}, got {quoted(self.value)}; there are "
-            f"branches for {known}; add one for object as the default"
+            f"branches for {names}; add one for object as the default"
         )
 
 

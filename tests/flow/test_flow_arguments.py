@@ -104,7 +104,7 @@ REFUSED: dict[str, tuple[Any, type[Exception], str]] = {
     "map of a flow": (
         lambda: one.map(other),
         TypeError,
-        r"got Agent\(.*; flat_map takes a flow",
+        r"got AgentStep\(.*; flat_map takes a flow",
     ),
     "map of an agent": (lambda: one.map(F), TypeError, r"; write flat_map\(agent\(F\)\)"),
     "filter by an agent": (lambda: one.filter(F), TypeError, r"; write guard\(agent\(F\)\)"),

@@ -1,4 +1,4 @@
-"""Inspect JSON and YAML documents: kinds of data, lines, endless aliases, schedules.
+"""Inspect JSON and YAML documents: kinds of data, lines, and aliases that repeat too much.
 
 A document may come from anybody. In YAML, aliases of aliases double its size with each line (the
 "billion laughs" attack), so the size is checked before any value is made.
@@ -6,18 +6,24 @@ A document may come from anybody. In YAML, aliases of aliases double its size wi
 
 from __future__ import annotations
 
-import ast
 import json
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any, Final, Generic, TypeAlias
+
+from typing_extensions import TypeIs
 
 from effactor._quoting import quoted
-from effactor.schedules._kinds import exponential, fixed, recurs, spaced
-from effactor.schedules._schedule import Schedule
+from effactor.programs._typevars import T
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+DocumentPath: TypeAlias = tuple[object, ...]
+"""The keys and indices that lead to a place in a document."""
 
-    from typing_extensions import TypeIs
+YamlNode: TypeAlias = Any
+"""A node of the optional PyYAML. Its `value` is a text, a list of nodes or a list of pairs."""
+
+MAX_REPEATED: Final = 100_000
+"""How much may be repeated. Without a bound, forty lines can be more than any machine can read."""
 
 
 def is_mapping(value: object) -> TypeIs[dict[str, Any]]:
@@ -30,74 +36,85 @@ def is_list(value: object) -> TypeIs[list[Any]]:
     return isinstance(value, list)
 
 
-def is_data(value: object) -> bool:
+def is_json_data(value: object) -> bool:
     """Return whether JSON gives back the same value."""
-    try:  # by repr, because an `IntEnum` is equal to its number
-        return repr(json.loads(json.dumps(value, allow_nan=False))) == repr(value)
+    try:
+        copy = json.loads(json.dumps(value, allow_nan=False))
+        # By repr, because an `IntEnum` is equal to its number.
+        return repr(copy) == repr(value)
     except (TypeError, ValueError, RecursionError):
         return False
 
 
-MOST_REPEATED: Final = 100_000
-"""How much may be repeated. Without a bound, forty lines can be more than any machine can read."""
+@dataclass(frozen=True)
+class _EndlessPart(Generic[T]):
+    """A part of a document that contains itself, or else repeats too much."""
+
+    part: T
+    contains_itself: bool
 
 
-def _too_much(
-    whole: Any, inside: Callable[[Any], Iterable[Any]], size: Callable[[Any], int]
-) -> tuple[Any, bool] | None:
-    """Find a part that repeats too much or contains itself; True stands for the latter."""
-    sizes: dict[int, int] = {}  # of the parts as they would be if each object stood in one place
-    written = 0
-    around: set[int] = set()
-    work = [(whole, False)]
-    while work:
-        part, ready = work.pop()
-        if ready:
-            around.discard(id(part))
-            own = size(part)
-            written += own
-            sizes[id(part)] = own + sum(sizes[id(each)] for each in inside(part))
-            if sizes[id(part)] > written + MOST_REPEATED:
-                return part, False
-        elif id(part) in around:
-            return part, True
-        elif id(part) not in sizes:
-            around.add(id(part))
-            work.append((part, True))
-            work += [(each, False) for each in inside(part)]
+def _find_endless_part(
+    root: T, children_of: Callable[[T], Iterable[T]], size_of: Callable[[T], int]
+) -> _EndlessPart[T] | None:
+    """Search depth first for a part that cannot be expanded in reasonable time."""
+    expanded_sizes: dict[int, int] = {}  # by id: the size of a part with all its aliases expanded
+    written_size = 0  # of all parts so far, each counted once
+    ancestor_ids: set[int] = set()
+    stack = [(root, False)]
+    while stack:
+        part, children_are_done = stack.pop()
+        if children_are_done:
+            ancestor_ids.discard(id(part))
+            size = size_of(part)
+            written_size += size
+            expanded_size = size + sum(expanded_sizes[id(child)] for child in children_of(part))
+            expanded_sizes[id(part)] = expanded_size
+            if expanded_size > written_size + MAX_REPEATED:
+                return _EndlessPart(part, contains_itself=False)
+        elif id(part) in ancestor_ids:
+            return _EndlessPart(part, contains_itself=True)
+        elif id(part) not in expanded_sizes:
+            ancestor_ids.add(id(part))
+            stack.append((part, True))
+            stack.extend((child, False) for child in children_of(part))
     return None
 
 
-def endless_data(data: Any) -> str | None:
-    """Say why no reader comes to the end of a dictionary; None if it does."""
-    found = _too_much(data, _mappings_and_lists, lambda _: 1)
-    if found is None:
+def endless_data(data: object) -> str | None:
+    """Say why reading a dictionary would not end; None if it would."""
+    endless = _find_endless_part(data, _inner_mappings_and_lists, lambda _: 1)
+    if endless is None:
         return None
-    if found[1]:
+    if endless.contains_itself:
         return "it contains itself"
-    what = f"more than {MOST_REPEATED:,} of its mappings and lists are repeats"
+    what = f"more than {MAX_REPEATED:,} of its mappings and lists are repeats"
     return f'{what}; name the flow under "flows", and write {{"flow": name}}'
 
 
-def _mappings_and_lists(form: Any) -> list[Any]:
-    values = form.values() if is_mapping(form) else form if is_list(form) else []
-    return [each for each in values if is_mapping(each) or is_list(each)]
+def _inner_mappings_and_lists(data: object) -> list[object]:
+    values: Iterable[object] = ()
+    if is_mapping(data):
+        values = data.values()
+    elif is_list(data):
+        values = data
+    return [value for value in values if is_mapping(value) or is_list(value)]
 
 
-def endless_aliases(tree: Any) -> list[str]:
-    """Say why no reader comes to the end of a tree of YAML nodes; *tree* is None for no text."""
-    found = None if tree is None else _too_much(tree, _inside, _length)
-    if found is None:
-        return []
-    node, is_in_itself = found
-    if is_in_itself:
-        return [f"line {_line(node)}: this contains an alias of itself"]
-    what = f"aliases repeat more than {MOST_REPEATED:,} characters"
-    return [f'line {_line(node)}: {what}; name the flow under "flows", and write {{flow: name}}']
+def endless_aliases(tree: YamlNode) -> str | None:
+    """Say why reading a tree of YAML nodes would not end; None if it would."""
+    endless = _find_endless_part(tree, _child_nodes, _node_size)
+    if endless is None:
+        return None
+    line = _line_number(endless.part)
+    if endless.contains_itself:
+        return f"line {line}: this contains an alias of itself"
+    what = f"aliases repeat more than {MAX_REPEATED:,} characters"
+    return f'line {line}: {what}; name the flow under "flows", and write {{flow: name}}'
 
 
-def line_of(tree: Any, way: tuple[object, ...]) -> int:
-    """Find the line of a place, or of the last thing on the way to it that is there.
+def line_of(tree: YamlNode | None, path: DocumentPath) -> int:
+    """Find the line of a place; if it is missing, that of the last place on its path that exists.
 
     Args:
         tree: The first node; None for an empty text.
@@ -105,99 +122,46 @@ def line_of(tree: Any, way: tuple[object, ...]) -> int:
     Returns:
         The line's number, from 1.
     """
-    node, line = tree, 1 if tree is None else _line(tree)
-    for each in way:
-        if getattr(node, "id", None) == "mapping":
-            key = each if isinstance(each, str) else quoted(each)  # as a number is written
-            found = [pair for pair in node.value if pair[0].value == key]
-        else:
-            found = [(part, part) for index, part in enumerate(_value(node)) if index == each]
-        if not found:
+    if tree is None:
+        return 1
+    node = tree
+    line = _line_number(tree)
+    for key in path:
+        entry = _entry_of(node, key)
+        if entry is None:
             break
-        line, node = _line(found[0][0]), found[0][1]
+        first_node, node = entry
+        line = _line_number(first_node)
     return line
 
 
-def _length(node: Any) -> int:
-    return 1 + (len(node.value) if isinstance(node.value, str) else 0)
+def _entry_of(node: YamlNode, key: object) -> tuple[YamlNode, YamlNode] | None:
+    """Find a key or index in a node. Return the node at which the entry begins, and its value."""
+    if node.id == "mapping":
+        # In the nodes, a key that is a number is still a text.
+        written_key = key if isinstance(key, str) else quoted(key)
+        for key_node, value_node in node.value:
+            if key_node.value == written_key:
+                return key_node, value_node
+    elif node.id == "sequence":
+        for index, item in enumerate(node.value):
+            if index == key:
+                return item, item
+    return None
 
 
-def _inside(node: Any) -> list[Any]:
+def _node_size(node: YamlNode) -> int:
+    return 1 + len(node.value) if node.id == "scalar" else 1
+
+
+def _child_nodes(node: YamlNode) -> list[YamlNode]:
     """List the nodes in a node; of a mapping, the keys, too."""
-    parts = _value(node)
-    return [each for part in parts for each in (part if part.__class__ is tuple else (part,))]
+    if node.id == "mapping":
+        return [child for pair in node.value for child in pair]
+    if node.id == "sequence":
+        return list(node.value)
+    return []
 
 
-def _value(node: Any) -> list[Any]:
-    value: Any = getattr(node, "value", None)
-    return value if is_list(value) else []
-
-
-def _line(node: Any) -> int:
-    line: int = node.start_mark.line + 1
-    return line
-
-
-# ---------------------------------------------------------------- schedules
-
-# The text of a schedule is what Python would write, but reading evaluates nothing: only the
-# functions and methods of `effactor.schedules` are known, with numbers for arguments.
-_FUNCTIONS: Final[dict[str, Any]] = {f.__name__: f for f in (exponential, fixed, recurs, spaced)}
-_METHODS: Final = frozenset(("then", "up_to"))
-
-_LONGEST: Final = 1_000
-"""Characters of a text. Python's parser may crash on much longer ones."""
-
-
-def written(schedule: Schedule[Any]) -> str | None:
-    """Write a schedule down.
-
-    Returns:
-        Its text; None if no text says the same, as of a schedule with a function in it, or if it
-        is longer than `read` permits.
-    """
-    text = repr(schedule)
-    try:
-        return text if read(text) == schedule else None
-    except (TypeError, ValueError):
-        return None
-
-
-def read(text: str) -> Schedule[Any]:
-    """Read a schedule, such as `exponential(0.1) & recurs(3)`."""
-    if len(text) > _LONGEST:
-        raise ValueError(f"a schedule has at most {_LONGEST:,} characters, got {len(text):,}")
-    try:
-        value = _evaluated(ast.parse(text.strip(), mode="eval").body, text)
-    except (SyntaxError, MemoryError, RecursionError):  # the last two if it is nested too deep
-        raise ValueError(
-            f"{quoted(text)} is not a schedule; write for example exponential(0.1) & recurs(3)"
-        ) from None
-    if not isinstance(value, Schedule):
-        raise ValueError(f"{quoted(text)} is not a schedule; write a number without quotes")  # noqa: TRY004 - it is the text that is wrong
-    return value  # pyright: ignore[reportUnknownVariableType]
-
-
-def _evaluated(expression: ast.expr, text: str) -> Any:
-    match expression:
-        case ast.Constant(value=int() | float() | bool() | None as value):
-            return value
-        case ast.BinOp(left=left, op=ast.BitAnd(), right=right):
-            return _evaluated(left, text) & _evaluated(right, text)
-        case ast.BinOp(left=left, op=ast.BitOr(), right=right):
-            return _evaluated(left, text) | _evaluated(right, text)
-        case ast.Call(func=ast.Name(id=name)) if name in _FUNCTIONS:
-            function = _FUNCTIONS[name]
-        case ast.Call(func=ast.Attribute(value=owner, attr=name)) if name in _METHODS:
-            schedule: Any = _evaluated(owner, text)
-            if Schedule not in type(schedule).__mro__:
-                what = quoted(ast.unparse(owner))
-                raise ValueError(f"{what} in {quoted(text)} is not a schedule, and has no {name}")
-            function = getattr(schedule, name)
-        case _:
-            what = f"{quoted(ast.unparse(expression))} in {quoted(text)}"
-            raise ValueError(f"{what} is unknown; the functions are {', '.join(_FUNCTIONS)}")
-    arguments = [_evaluated(argument, text) for argument in expression.args]
-    # Of **names the keyword is None, which no function takes.
-    named: Any = {each.arg: _evaluated(each.value, text) for each in expression.keywords}
-    return function(*arguments, **named)
+def _line_number(node: YamlNode) -> int:
+    return int(node.start_mark.line) + 1

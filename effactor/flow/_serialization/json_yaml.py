@@ -9,17 +9,21 @@ from typing import Any, Final
 
 from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
-from effactor.flow._checking import Checking, Problem
-from effactor.flow._flow import Flow
+from effactor.flow._checking import FlowChecker, Problem
+from effactor.flow._flow import AnyFlow, Flow
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import endless_aliases, line_of
+from effactor.flow._serialization.documents import YamlNode, endless_aliases, line_of
 from effactor.flow._serialization.names import Names, registry_of
-from effactor.flow._serialization.reading import MOST_PROBLEMS, TOO_DEEP, Reading, written_place
+from effactor.flow._serialization.reading import (
+    MAX_PROBLEM_WIDTH,
+    MAX_PROBLEMS,
+    TOO_DEEP,
+    FlowReader,
+    written_place,
+)
 from effactor.flow._serialization.writing import to_dict
 
-TWICE: Final = "appears twice in one mapping"
-_SAID: Final = 400
-"""Characters of what a parser says of a text, which may quote all of it."""
+_TWICE: Final = "appears twice in one mapping"
 
 
 def to_json(flow: Flow[Any, Any], registry: Names | None = None) -> str:
@@ -53,7 +57,7 @@ def to_yaml(flow: Flow[Any, Any], registry: Names | None = None) -> str:
         ModuleNotFoundError: If PyYAML is not installed.
     """
     yaml = imported("to_yaml", "yaml", "PyYAML", "yaml")
-    # JSON first: it has no objects that stand in two places, which YAML would write as such.
+    # A copy through JSON has no object in two places, for which YAML would write an alias.
     plain = json.loads(json.dumps(to_dict(flow, registry)))
     text: str = yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, width=100)
     return text
@@ -72,21 +76,21 @@ def from_json(text: str, registry: Names) -> Flow[Any, Any]:
     Raises:
         BadFlow: If it is not JSON, or not a flow.
     """
-    return _of_json(text, _reading("from_json", text, registry))
+    return _read_json(text, _reader_for("from_json", text, registry))
 
 
-def _of_json(text: str, reading: Reading) -> Flow[Any, Any]:
+def _read_json(text: str, reader: FlowReader) -> AnyFlow:
     try:
-        data = json.loads(text, object_pairs_hook=_mapping)
+        data = json.loads(text, object_pairs_hook=_dict_without_repeats)
     except json.JSONDecodeError as error:
         raise BadFlow((f"line {error.lineno}: not valid JSON: {error.msg}",)) from None
-    except BadFlow:
+    except BadFlow:  # it is a ValueError, too
         raise
     except ValueError as error:  # such as a number with too many digits
         raise BadFlow((f"not valid JSON: {error}",)) from None
     except RecursionError:
         raise BadFlow((TOO_DEEP,)) from None
-    return reading.document(data)
+    return reader.document(data)
 
 
 def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
@@ -103,33 +107,49 @@ def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
         BadFlow: If it is not YAML, or not a flow. The error names the lines.
         ModuleNotFoundError: If PyYAML is not installed.
     """
-    return _of_yaml(text, _reading("from_yaml", text, registry))
+    return _read_yaml(text, _reader_for("from_yaml", text, registry))
 
 
-def _of_yaml(text: str, reading: Reading) -> Flow[Any, Any]:
+def _read_yaml(text: str, reader: FlowReader) -> AnyFlow:
     yaml = imported("from_yaml", "yaml", "PyYAML", "yaml")
-    from effactor.flow._serialization.yaml_loader import Loader
-
     try:
-        loader: Any = Loader(text)
-        tree = loader.get_single_node()
-        twice = [f"line {line}: {quoted(key)} {TWICE}" for line, key in sorted(loader.repeated)]
-        wrong = endless_aliases(tree) or twice
-        # Only now: making values of endless aliases would never end.
-        data = None if wrong or tree is None else loader.construct_document(tree)
+        tree, data = _parse_yaml(text)
     except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        line = "" if mark is None else f"line {mark.line + 1}: "
-        said = getattr(error, "problem", None) or getattr(error, "reason", error)
-        raise BadFlow((f"{line}not valid YAML: {one_line(str(said), _SAID)}",)) from None
+        raise BadFlow((_yaml_problem(error),)) from None
+    except BadFlow:  # it is a ValueError, too
+        raise
     except (ValueError, OverflowError) as error:  # such as a character that Unicode does not have
         raise BadFlow((f"not valid YAML: {error}",)) from None
     except RecursionError:
         raise BadFlow((TOO_DEEP,)) from None
-    if wrong:
-        raise BadFlow(tuple(wrong[:MOST_PROBLEMS]))
-    reading.place = lambda way: f"line {line_of(tree, way)}: {written_place(way)}"
-    return reading.document(data)
+    reader.describe_place = lambda path: f"line {line_of(tree, path)}: {written_place(path)}"
+    return reader.document(data)
+
+
+def _parse_yaml(text: str) -> tuple[YamlNode | None, object]:
+    """Return the nodes of a text, which know their lines, and its data."""
+    from effactor.flow._serialization.yaml_loader import BoundedYamlLoader  # it imports PyYAML
+
+    loader = BoundedYamlLoader(text)
+    tree = loader.get_single_node()
+    if tree is None:
+        return None, None
+    # This comes before the data is made, which would never end with endless aliases.
+    problem = endless_aliases(tree)
+    if problem is not None:
+        raise BadFlow((problem,))
+    if loader.repeated_keys:
+        first_keys = sorted(loader.repeated_keys)[:MAX_PROBLEMS]
+        raise BadFlow(tuple(f"line {line}: {quoted(key)} {_TWICE}" for line, key in first_keys))
+    return tree, loader.construct_document(tree)  # pyright: ignore[reportUnknownMemberType]
+
+
+def _yaml_problem(error: Exception) -> str:
+    """Write a `YAMLError`. Which attributes it has depends on its subclass."""
+    mark = getattr(error, "problem_mark", None)
+    line = "" if mark is None else f"line {mark.line + 1}: "
+    what = getattr(error, "problem", None) or getattr(error, "reason", error)
+    return f"{line}not valid YAML: {one_line(str(what), MAX_PROBLEM_WIDTH)}"
 
 
 def check_text(text: str, registry: Names, *, is_json: bool = False) -> tuple[Problem, ...]:
@@ -138,21 +158,22 @@ def check_text(text: str, registry: Names, *, is_json: bool = False) -> tuple[Pr
     Raises:
         BadFlow: If the text is not a flow.
     """
-    reading = Reading(registry_of("check_text", registry))
-    flow = (_of_json if is_json else _of_yaml)(text, reading)
-    return Checking({node: written_place(way) for node, way in reading.ways.items()}).whole(flow)
+    reader = FlowReader(registry_of("check_text", registry))
+    flow = _read_json(text, reader) if is_json else _read_yaml(text, reader)
+    places = {flow_id: written_place(path) for flow_id, path in reader.paths_by_id.items()}
+    return FlowChecker(places).check(flow)
 
 
-def _mapping(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Make a mapping of what JSON has, which else would keep the last of equal keys."""
-    made = dict(pairs)
-    if len(made) < len(pairs):
+def _dict_without_repeats(pairs: list[tuple[str, object]]) -> dict[str, object]:
+    """Make a dict of a JSON object. Left to itself, `json` would keep the last of equal keys."""
+    mapping = dict(pairs)
+    if len(mapping) < len(pairs):
         counts = Counter(key for key, _ in pairs)
-        twice = (key for key, count in counts.items() if count > 1)
-        raise BadFlow(tuple(f"{quoted(key)} {TWICE}" for key in islice(twice, MOST_PROBLEMS)))
-    return made
+        repeated = (key for key, count in counts.items() if count > 1)
+        raise BadFlow(tuple(f"{quoted(key)} {_TWICE}" for key in islice(repeated, MAX_PROBLEMS)))
+    return mapping
 
 
-def _reading(where: str, text: Any, registry: Names) -> Reading:
+def _reader_for(where: str, text: object, registry: Names) -> FlowReader:
     check_type(where, "text", text, str, "a string", "; for a file use path.read_text()")
-    return Reading(registry_of(where, registry))
+    return FlowReader(registry_of(where, registry))

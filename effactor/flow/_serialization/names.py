@@ -8,7 +8,7 @@ short name if no other object has the same short name.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from types import BuiltinMethodType, MethodType, ModuleType
+from types import BuiltinMethodType, MethodType, ModuleType, NoneType
 from typing import Any, Final, TypeAlias
 
 from typing_extensions import override
@@ -16,18 +16,34 @@ from typing_extensions import override
 from effactor._arguments import did_you_mean
 from effactor._module_names import public_module
 from effactor._quoting import quoted
-from effactor.flow._flow import Flow
+from effactor.flow._flow import is_flow
 from effactor.flow.quorum import QuorumResult
 
 Names: TypeAlias = Mapping[str, Any] | ModuleType
 """A `Registry` or another mapping of names to objects, or a module."""
 
-_TYPES: Final[tuple[type[Any], ...]] = (
-    *(object, str, int, float, bool, bytes, list, tuple, dict, set, type(None)),
-    *(Exception, OSError, TimeoutError, ConnectionError, ValueError, TypeError, LookupError),
+_BUILT_IN_TYPES: Final[tuple[type[object], ...]] = (
+    object,
+    str,
+    int,
+    float,
+    bool,
+    bytes,
+    list,
+    tuple,
+    dict,
+    set,
+    NoneType,
 )
-
-_METHODS: Final = (MethodType, BuiltinMethodType)
+_BUILT_IN_ERRORS: Final = (
+    Exception,
+    OSError,
+    TimeoutError,
+    ConnectionError,
+    ValueError,
+    TypeError,
+    LookupError,
+)
 
 
 class Registry(Mapping[str, Any]):
@@ -39,55 +55,70 @@ class Registry(Mapping[str, Any]):
     objects.
     """
 
-    def __init__(self, *sources: Names, **objects: Any) -> None:
+    def __init__(self, *sources: Names, **objects: object) -> None:
         """Collect the objects.
 
         Args:
             sources: Modules, mappings of names to objects, or other registries.
             objects: More objects, by name.
         """
-        self._given: dict[str, Any] = {}  # by the names that somebody chose
-        self._found: dict[str, Any] = {}  # by qualified names
-        self._short: dict[str, list[str]] = {}  # the qualified names that each may stand for
-        # Every registry holds these, so their short names yield to those of the user's objects.
-        ordinary = {str(qualified(value)): value for value in _always()}
-        self._ordinary: dict[str, Any] = {_short(name): each for name, each in ordinary.items()}
-        self._found |= ordinary
+        self._by_given_name: dict[str, Any] = {}  # names that the user chose
+        self._by_qualified_name: dict[str, Any] = {}
+        self._qualified_by_short_name: dict[str, list[str]] = {}  # several if it is ambiguous
+        # These have a dict of their own, because an object of the user takes over their short name.
+        self._built_in_by_short_name: dict[str, Any] = {}
+        for value in _built_in_objects():
+            qualified = qualified_name(value)
+            assert qualified is not None
+            self._by_qualified_name[qualified] = value
+            self._built_in_by_short_name[_short_name(qualified)] = value
         for source in sources:
-            self._take(source)
-        self._given |= objects
-        for value in self._given.values():
-            self._find(value, qualified(value))
+            self._add_source(source)
+        self._by_given_name |= objects
+        for value in self._by_given_name.values():
+            qualified = qualified_name(value)
+            if qualified is not None:
+                self._add(value, qualified)
 
-    def _take(self, source: Any) -> None:
+    def _add_source(self, source: Names) -> None:
         if isinstance(source, Registry):
-            self._given |= source._given  # noqa: SLF001 - of its own class
-            for name, found in source._short.items():  # noqa: SLF001 - of its own class
-                for each in found:
-                    self._find(source[each], each, name)
+            self._by_given_name |= source._by_given_name  # noqa: SLF001 - of its own class
+            for short, qualified_names in source._qualified_by_short_name.items():  # noqa: SLF001
+                for qualified in qualified_names:
+                    self._add(source[qualified], qualified, short)
         elif isinstance(source, ModuleType):
-            for name, value in _members(source):
-                whole = qualified(value)
-                if whole is None or self._found.get(whole, value) is not value:
-                    # A flow has no name of its own, and a decorated function that of another.
-                    whole = f"{source.__name__}:{name}"
-                self._find(value, whole, name)
-        elif isinstance(source, Mapping):
-            self._given |= source
+            self._add_module(source)
+        elif isinstance(source, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
+            self._by_given_name |= source
         else:
-            given = f"got {quoted(source)}{_instead(source)}"
-            raise TypeError(f"Registry: sources must be modules or mappings of names, {given}")
+            got = f"got {quoted(source)}{_advice(source)}"
+            raise TypeError(f"Registry: sources must be modules or mappings of names, {got}")
 
-    def _find(self, value: Any, whole: str | None, name: str = "") -> None:
-        if whole is None or self._found.setdefault(whole, value) is not value:
+    def _add_module(self, module: ModuleType) -> None:
+        for variable, value in _members(module):
+            qualified = qualified_name(value)
+            if qualified is None or self._by_qualified_name.get(qualified, value) is not value:
+                # A flow has no name of its own, and a decorated function may have that of another
+                # function. So they are named after their variables.
+                qualified = f"{module.__name__}:{variable}"
+            self._add(value, qualified, variable)
+
+    def _add(self, value: object, qualified: str, alias: str | None = None) -> None:
+        """Add an object under its qualified name, its short name, and a second short name."""
+        if self._by_qualified_name.setdefault(qualified, value) is not value:
+            return  # the name belongs to another object
+        self._add_short_name(value, qualified, _short_name(qualified))
+        if alias:
+            self._add_short_name(value, qualified, alias)
+
+    def _add_short_name(self, value: object, qualified: str, short: str) -> None:
+        meanings = self._qualified_by_short_name.setdefault(short, [])
+        if self._built_in_by_short_name.get(short) is value:
             return
-        for short in dict.fromkeys((_short(whole), name or _short(whole))):
-            wholes = self._short.setdefault(short, [])
-            known = (self._ordinary.get(short), *(self._found[other] for other in wholes))
-            if all(other is not value for other in known):
-                wholes.append(whole)
+        if not any(self._by_qualified_name[meaning] is value for meaning in meanings):
+            meanings.append(qualified)
 
-    def name_of(self, value: Any) -> str | None:
+    def name_of(self, value: object) -> str | None:
         """Return the name of an object in this registry.
 
         Args:
@@ -97,39 +128,48 @@ class Registry(Mapping[str, Any]):
             The given name, else the short name, else the qualified name; None if the registry does
             not contain the object.
         """
-        for name, known in self._given.items():
-            # Each look at a method makes another object.
-            if known is value or (isinstance(known, _METHODS) and known == value):
+        for name, candidate in self._by_given_name.items():
+            if candidate is value:
                 return name
-        whole = qualified(value)
-        if whole is None or self._found.get(whole) is not value:
-            whole = next((name for name, known in self._found.items() if known is value), None)
-        if whole is None:
+            # Each access to a method makes a new object, so methods are compared by equality.
+            if isinstance(candidate, MethodType | BuiltinMethodType) and candidate == value:
+                return name
+        qualified = self._qualified_name_of(value)
+        if qualified is None:
             return None
-        short = _short(whole)
-        return short if self.get(short) is value else whole
+        short = _short_name(qualified)
+        return short if self.get(short) is value else qualified
+
+    def _qualified_name_of(self, value: object) -> str | None:
+        qualified = qualified_name(value)
+        if qualified is not None and self._by_qualified_name.get(qualified) is value:
+            return qualified
+        for name, candidate in self._by_qualified_name.items():
+            if candidate is value:
+                return name
+        return None
 
     @override
     def __getitem__(self, name: str) -> Any:
-        if name in self._given:
-            return self._given[name]
-        if name in self._found:
-            return self._found[name]
-        found = self._short.get(name, [])
-        if len(found) == 1:
-            return self._found[found[0]]
-        if not found and name in self._ordinary:
-            return self._ordinary[name]
+        if name in self._by_given_name:
+            return self._by_given_name[name]
+        if name in self._by_qualified_name:
+            return self._by_qualified_name[name]
+        meanings = self._qualified_by_short_name.get(name, [])
+        if len(meanings) == 1:
+            return self._by_qualified_name[meanings[0]]
+        if not meanings and name in self._built_in_by_short_name:
+            return self._built_in_by_short_name[name]
         raise KeyError(name)
 
     @override
     def __iter__(self) -> Iterator[str]:
-        yield from self._given
-        yield from (name for name in self._found if name not in self._given)
+        yield from self._by_given_name
+        yield from (name for name in self._by_qualified_name if name not in self._by_given_name)
 
     @override
     def __len__(self) -> int:
-        return len(self._given.keys() | self._found.keys())
+        return len(self._by_given_name.keys() | self._by_qualified_name.keys())
 
     def why_not(self, name: str) -> str:
         """Explain why a name is not valid in this registry.
@@ -140,64 +180,76 @@ class Registry(Mapping[str, Any]):
         Returns:
             A sentence for an error, with similar names.
         """
-        found = self._short.get(name, [])
-        if len(found) > 1:
-            return f"{name!r} is ambiguous: write {' or '.join(map(repr, found))}"
-        known = dict.fromkeys((*self, *self._short, *self._ordinary))
-        return f"{quoted(name)} is not in the registry{did_you_mean(name, known, 3)}"
+        meanings = self._qualified_by_short_name.get(name, [])
+        if len(meanings) > 1:
+            return f"{name!r} is ambiguous: write {' or '.join(map(repr, meanings))}"
+        names = [*self, *self._qualified_by_short_name, *self._built_in_by_short_name]
+        suggestion = did_you_mean(name, dict.fromkeys(names), most=3)
+        return f"{quoted(name)} is not in the registry{suggestion}"
 
 
-def _members(module: ModuleType) -> Iterator[tuple[str, Any]]:
-    """Yield what a module gives others: no more than `__all__`, and nothing that it only uses."""
-    public = getattr(module, "__all__", None)
-    names = vars(module) if public is None else public
-    for name in list(names):
+def _members(module: ModuleType) -> Iterator[tuple[str, object]]:
+    """Yield a module's flows, classes and functions: those in `__all__`, or else its own."""
+    exported = getattr(module, "__all__", None)
+    names = list(vars(module) if exported is None else exported)
+    for name in names:
         value = getattr(module, name, None)
-        home = getattr(value, "__module__", None) or ""
-        own = f"{home}.".startswith(f"{module.__name__}.")
-        if isinstance(value, Flow) or (callable(value) and (own or public is not None)):
+        is_offered = exported is not None or _is_defined_in(module, value)
+        if is_flow(value) or (callable(value) and is_offered):
             yield name, value
 
 
-def _instead(value: Any) -> str:
-    """Say how to give an object that is not a source of names."""
+def _is_defined_in(module: ModuleType, value: object) -> bool:
+    """Return whether a module or one of its submodules defines an object."""
+    home = getattr(value, "__module__", None) or ""
+    return f"{home}.".startswith(f"{module.__name__}.")
+
+
+def _advice(value: object) -> str:
+    """Say how to pass an object that is not a source of names."""
     if isinstance(value, str):
         return "; import the module and pass the module object"
-    name = "flow" if isinstance(value, Flow) else getattr(value, "__name__", "")
+    name = "flow" if is_flow(value) else getattr(value, "__name__", "")
     return f"; write Registry({name}={name})" if name.isidentifier() else ""
 
 
-def _short(qualified_name: str) -> str:
-    return qualified_name.rpartition(":")[2]
+def _short_name(qualified: str) -> str:
+    return qualified.rpartition(":")[2]
 
 
-def qualified(value: Any) -> str | None:
-    """Return the name by which an object can be found everywhere.
+def qualified_name(value: object) -> str | None:
+    """Return the name by which an object can be found everywhere, such as `shop.agents:Writer`.
 
     Returns:
-        Its module and its place in it; None for what has none, such as a lambda or the method of
-        an object.
+        None for what has no such name, such as a lambda or the method of an object.
     """
-    module, name = getattr(value, "__module__", None), getattr(value, "__qualname__", None)
+    module = getattr(value, "__module__", None)
+    name = getattr(value, "__qualname__", None)
     if not isinstance(module, str) or not isinstance(name, str) or "<" in name:
         return None
+    # The `__self__` of a built-in function is its module.
     if not isinstance(getattr(value, "__self__", None), ModuleType | None):
-        return None  # a method with its object
-    return name if module == "builtins" else f"{public_module(module, name)}:{name}"
+        return None
+    if module == "builtins":
+        return name
+    return f"{public_module(module, name)}:{name}"
 
 
-def registry_of(where: str, names: Any) -> Registry:
-    """Return a registry of whatever stands for one."""
+def registry_of(where: str, names: Names) -> Registry:
+    """Return a registry of a mapping or a module."""
     if isinstance(names, Registry):
         return names
-    if isinstance(names, Mapping | ModuleType):
-        return Registry(names)  # pyright: ignore[reportUnknownArgumentType]
     expected = "a Registry, a mapping of names, or a module"
-    raise TypeError(f"{where}: registry must be {expected}, got {quoted(names)}{_instead(names)}")
+    if not isinstance(names, Mapping | ModuleType):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(
+            f"{where}: registry must be {expected}, got {quoted(names)}{_advice(names)}"
+        )
+    return Registry(names)
 
 
-def _always() -> tuple[Any, ...]:
+def _built_in_objects() -> tuple[object, ...]:
     """List what every registry holds: ordinary types, and the functions of mixtures of agents."""
     from effactor import moa  # here, because it imports this package
 
-    return (*_TYPES, QuorumResult, moa.LayerOutput, moa.directed, moa.output, moa.result)
+    of_mixtures = (moa.LayerOutput, moa.directed, moa.output, moa.result)
+    return (*_BUILT_IN_TYPES, *_BUILT_IN_ERRORS, QuorumResult, *of_mixtures)

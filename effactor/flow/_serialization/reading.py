@@ -8,31 +8,39 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from graphlib import CycleError, TopologicalSorter
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import effactor.flow._constructors as constructors
 from effactor._arguments import did_you_mean
 from effactor._quoting import one_line, quoted
-from effactor.flow._flow import INSTEAD, Flow, is_agent, is_flow
+from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_agent, is_flow
 from effactor.flow._nodes import BadFlow
-from effactor.flow._serialization.documents import endless_data, is_data, is_list, is_mapping, read
+from effactor.flow._serialization.documents import (
+    DocumentPath,
+    endless_data,
+    is_json_data,
+    is_list,
+    is_mapping,
+)
 from effactor.flow._serialization.names import Names, Registry, registry_of
+from effactor.flow._serialization.schedule_texts import read_schedule
 from effactor.flow._serialization.writing import FORMAT
-from effactor.flow._step_table import OPTIONAL, STEPS, Kind
+from effactor.flow._step_table import OPTIONAL_FIELDS, STEPS, FieldKind
 from effactor.programs._typevars import T
-
-Way: TypeAlias = tuple[object, ...]
-"""The keys and indices that lead to a place in a document."""
-
 
 TOO_DEEP: Final = 'nested too deep; name inner flows under "flows"'
 
-MOST_PROBLEMS: Final = 100
+MAX_PROBLEMS: Final = 100
 """The maximum number of reported problems. Reading ends after it, because suggestions take time."""
 
-_KEY: Final = 60
-_SAID: Final = 400
-"""Characters that an error shows of a key in a place, and of what is wrong there."""
+MAX_PROBLEM_WIDTH: Final = 400
+"""Characters that a problem shows of another error, which may quote the whole document."""
+
+_MAX_KEY_WIDTH: Final = 60
+"""Characters that a place shows of each key."""
+
+_PLACEHOLDER: Final[AnyFlow] = constructors.pure(str)
+"""Replaces a flow that has a problem, so that reading can continue and find more problems."""
 
 
 def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
@@ -49,272 +57,298 @@ def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
     Raises:
         BadFlow: If it is not a valid flow. The error lists the problems with their places.
     """
-    reading = Reading(registry_of("from_dict", registry))
+    reader = FlowReader(registry_of("from_dict", registry))
     problem = endless_data(data)
     if problem is not None:
         raise BadFlow((problem,))
-    return reading.document(data)
+    return reader.document(data)
 
 
-def written_place(way: Way) -> str:
-    """Write the way to a place in a document."""
-    text = "".join(
-        f".{one_line(each, _KEY)}" if isinstance(each, str) else f"[{quoted(each, _KEY)}]"
-        for each in way
-    )
+def written_place(path: DocumentPath) -> str:
+    """Write the path to a place in a document, such as `flow[2].map`."""
+    text = ""
+    for key in path:
+        if isinstance(key, str):
+            text += f".{one_line(key, _MAX_KEY_WIDTH)}"
+        else:
+            text += f"[{quoted(key, _MAX_KEY_WIDTH)}]"
     return text.removeprefix(".") or "the document"
 
 
-class Reading:
-    """One document that is being read.
+class FlowReader:
+    """Reads one document, and collects the problems.
 
     Attributes:
-        ways: The ways to the steps that flows were made of, by the flows' ids.
-        place: Says where a problem is.
+        paths_by_id: For each flow that was made, by its id, the path of its last step.
+        describe_place: Writes where a problem is. The reader of YAML adds the line.
     """
 
     def __init__(self, names: Registry) -> None:
-        """Begin; *names* are the objects that it may name."""
-        self.ways: dict[int, Way] = {}
-        self.place: Callable[[Way], str] = written_place
+        self.paths_by_id: dict[int, DocumentPath] = {}
+        self.describe_place: Callable[[DocumentPath], str] = written_place
         self._names = names
         self._problems: list[str] = []
-        self._last_wrong: Way | None = None
-        self._parts: dict[str, Flow[Any, Any]] = {}
+        self._last_problem_path: DocumentPath | None = None
+        self._parts: dict[str, AnyFlow] = {}
 
-    def document(self, data: Any) -> Flow[Any, Any]:
-        """Read the whole."""
+    def document(self, data: object) -> AnyFlow:
+        """Read a flow with all its parts, or raise `BadFlow`."""
         if not is_mapping(data) or "flow" not in data:
-            raise BadFlow((f'{self.place(())}: expected a mapping with the key "flow"',))
-        self._known(data, ("format", "flow", "flows"), ())
-        form = data.get("format", FORMAT)
-        if form != FORMAT:
-            self._wrong(("format",), f"unknown format {quoted(form)}; expected {FORMAT!r}")
-        parts: Any = data.get("flows", {})
-        if not is_mapping(parts):
-            self._wrong(("flows",), f"a mapping of names to flows, got {quoted(parts)}")
-            parts = {}
-        found = _NOTHING
+            raise BadFlow((f'{self.describe_place(())}: expected a mapping with the key "flow"',))
+        self._check_keys(data, ("format", "flow", "flows"), ())
+        format_name = data.get("format", FORMAT)
+        if format_name != FORMAT:
+            self._report(("format",), f"unknown format {quoted(format_name)}; expected {FORMAT!r}")
+        flow = _PLACEHOLDER
         try:
-            for name in self._in_order(parts):
-                self._parts[name] = self.flow(parts[name], ("flows", name))
-            found = self.flow(data["flow"], ("flow",))
+            self._read_parts(data.get("flows", {}))
+            flow = self._flow(data["flow"], ("flow",))
         except RecursionError:
-            self._wrong(("flow",), TOO_DEEP)
+            self._report(("flow",), TOO_DEEP)
         if self._problems:
             raise BadFlow(tuple(self._problems))
-        return found
+        return flow
 
-    def _in_order(self, parts: dict[str, Any]) -> list[str]:
-        """List the parts, each after those that it refers to."""
-        graph = {name: [*_references(form)] for name, form in parts.items()}
+    def _read_parts(self, parts: object) -> None:
+        """Read the flows under "flows", each after those that it refers to."""
+        if not is_mapping(parts):
+            self._report(("flows",), f"a mapping of names to flows, got {quoted(parts)}")
+            return
+        references = {name: list(_references(data)) for name, data in parts.items()}
         try:
-            return [name for name in TopologicalSorter(graph).static_order() if name in parts]
+            names = [name for name in TopologicalSorter(references).static_order() if name in parts]
         except CycleError as error:
-            circle = error.args[1][::-1]
-            what = one_line(" -> ".join(circle), _SAID)
-            self._wrong(("flows", circle[-2]), f"it contains itself: {what}")
-            self._parts = dict.fromkeys(parts, _NOTHING)
-            return [*parts]
+            # In the cycle of the error, each name is followed by one that refers to it.
+            cycle = error.args[1][::-1]
+            what = one_line(" -> ".join(cycle), MAX_PROBLEM_WIDTH)
+            self._report(("flows", cycle[-2]), f"it contains itself: {what}")
+            self._parts = dict.fromkeys(parts, _PLACEHOLDER)
+            names = list(parts)
+        for name in names:
+            self._parts[name] = self._flow(parts[name], ("flows", name))
 
     # ------------------------------------------------------------ flows
 
-    def flow(self, form: Any, way: Way) -> Flow[Any, Any]:
+    def _flow(self, data: object, path: DocumentPath) -> AnyFlow:
         """Read a flow: one step, or a list of them."""
-        steps: list[tuple[Any, Way]] = [(form, way)]
-        if is_list(form):
-            steps = [(step, (*way, index)) for index, step in enumerate(form)]
-        current: Flow[Any, Any] | None = None
-        for step, inner in steps:
-            current = self._step(current, step, inner)
-            self.ways.setdefault(id(current), inner)
-        if current is None:
-            self._wrong(way, "a flow has at least one step")
-        return current or _NOTHING
+        steps: list[tuple[object, DocumentPath]] = [(data, path)]
+        if is_list(data):
+            steps = [(step, (*path, index)) for index, step in enumerate(data)]
+        flow: AnyFlow | None = None
+        for step, step_path in steps:
+            flow = self._with_step(flow, step, step_path)
+            self.paths_by_id.setdefault(id(flow), step_path)
+        if flow is None:
+            self._report(path, "a flow has at least one step")
+            return _PLACEHOLDER
+        return flow
 
-    def _step(self, current: Flow[Any, Any] | None, step: Any, way: Way) -> Flow[Any, Any]:
+    def _with_step(self, before: AnyFlow | None, step: object, path: DocumentPath) -> AnyFlow:
+        """Read a step, and return the flow that it makes with the steps *before* it."""
         if isinstance(step, str):
             step = {"agent": step}
         if not is_mapping(step) or not step:
-            self._wrong(way, f"a step is a name or a mapping with one key, got {quoted(step)}")
-            return current or _NOTHING
+            self._report(path, f"a step is a name or a mapping with one key, got {quoted(step)}")
+            return before or _PLACEHOLDER
         name = next(iter(step))
-        if set(step) != {"agent", "timeout"} and len(step) > 1:
+        if len(step) > 1 and set(step) != {"agent", "timeout"}:
             keys = quoted([*step])
-            self._wrong(way, f"a step has one key, got {keys}; write a separate step for each")
+            self._report(path, f"a step has one key, got {keys}; write a separate step for each")
         if "agent" in step:
-            inner = (*way, "agent") if len(step) > 1 else way
-            beginning = self._agent(step["agent"], step.get("timeout"), inner)
+            agent_path = (*path, "agent") if len(step) > 1 else path
+            beginning = self._agent(step["agent"], step.get("timeout"), agent_path)
         elif name == "flow":
-            beginning = self._part(step[name], (*way, name))
+            beginning = self._part(step[name], (*path, name))
         elif name not in STEPS:
-            known = ("agent", "flow", *STEPS)
-            self._wrong(way, f"{quoted(name)} is not a step{_meant(name, known)}")
-            return current or _NOTHING
+            suggestion = _suggestion(name, ("agent", "flow", *STEPS))
+            self._report(path, f"{quoted(name)} is not a step{suggestion}")
+            return before or _PLACEHOLDER
         elif STEPS[name].begins:
-            beginning = self._call(getattr(constructors, name), name, step[name], (*way, name))
+            beginning = self._step(getattr(constructors, name), name, step[name], (*path, name))
         else:
-            if current is None:
-                self._wrong(way, f"{name!r} needs a step before it")
-                current = _NOTHING
-            return self._call(getattr(current, name), name, step[name], (*way, name))
-        self.ways.setdefault(id(beginning), way)
-        return beginning if current is None else current.flat_map(beginning)
+            if before is None:
+                self._report(path, f"{name!r} needs a step before it")
+                before = _PLACEHOLDER
+            return self._step(getattr(before, name), name, step[name], (*path, name))
+        self.paths_by_id.setdefault(id(beginning), path)
+        return beginning if before is None else before.flat_map(beginning)
 
-    def _part(self, name: Any, way: Way) -> Flow[Any, Any]:
-        part = self._parts.get(name) if isinstance(name, str) else None
-        if part is None:
-            self._wrong(way, f'"flows" has no flow with the name {quoted(name)}')
-        return part or _NOTHING
+    def _part(self, name: object, path: DocumentPath) -> AnyFlow:
+        if isinstance(name, str) and name in self._parts:
+            return self._parts[name]
+        self._report(path, f'"flows" has no flow with the name {quoted(name)}')
+        return _PLACEHOLDER
 
-    def _agent(self, name: Any, timeout: Any, way: Way) -> Flow[Any, Any]:
-        found = self._object(name, way)
-        if is_flow(found):
-            return found if timeout is None else self._made(way, found.timeout, timeout)
-        if (
-            callable(found)
-            and not isinstance(found, type)
-            and constructors.lacks(found) is not None
-        ):
-            what = f"write {{map: {name}}} after another step, or else {{pure: {name}}}"
-            self._wrong(way, f"{name!r} is a function and does not return an agent; {what}")
-            return _NOTHING
-        return self._made(way, constructors.agent, found, timeout=timeout)
+    def _agent(self, name: object, timeout: object, path: DocumentPath) -> AnyFlow:
+        """Read the name of an agent, or of a flow in the registry."""
+        agent = self._look_up(name, path)
+        if is_flow(agent):
+            return agent if timeout is None else self._build(path, agent.timeout, timeout)
+        if _is_function_with_arguments(agent):
+            advice = f"write {{map: {name}}} after another step, or else {{pure: {name}}}"
+            self._report(path, f"{name!r} is a function and does not return an agent; {advice}")
+            return _PLACEHOLDER
+        return self._build(path, constructors.agent, agent, timeout=timeout)
 
-    def _call(self, make: Callable[..., Any], name: str, value: Any, way: Way) -> Flow[Any, Any]:
-        """Read the fields of a step, and call *make* with them."""
+    def _step(
+        self, make: Callable[..., AnyFlow], name: str, data: object, path: DocumentPath
+    ) -> AnyFlow:
+        """Read the fields of a step in the table, and call *make* with them."""
         kinds = STEPS[name].fields
-        several = len(kinds) > 1
-        needed = tuple(field for field in kinds if field not in OPTIONAL)
-        given = self._fields(value, needed, tuple(kinds), way) if several else {needed[0]: value}
-        arguments: list[Any] = []
-        more: dict[str, Any] = {}
+        has_several_fields = len(kinds) > 1
+        required = tuple(field for field in kinds if field not in OPTIONAL_FIELDS)
+        if has_several_fields:
+            fields = self._checked_fields(data, required, tuple(kinds), path)
+        else:
+            fields = {required[0]: data}
+        arguments: list[object] = []
+        keywords: dict[str, object] = {}
         for field, kind in kinds.items():
-            inner = (*way, field) if several else way
-            if field in needed:
-                found = self._value(kind, given.get(field), inner)
-                arguments += found if kind == "flows" else [found]
-            elif field in given:
-                more[field] = self._value(kind, given[field], inner)
-        return self._made(way, make, *arguments, **more)
+            field_path = (*path, field) if has_several_fields else path
+            if kind == "flows":
+                arguments += self._flows(fields.get(field), field_path)
+            elif field in required:
+                arguments.append(self._field(kind, fields.get(field), field_path))
+            elif field in fields:
+                keywords[field] = self._field(kind, fields[field], field_path)
+        return self._build(path, make, *arguments, **keywords)
 
-    # ------------------------------------------------------------ what is in them
+    # ------------------------------------------------------------ the fields of steps
 
-    def _value(self, kind: Kind, value: Any, way: Way) -> Any:
+    def _flows(self, data: object, path: DocumentPath) -> list[AnyFlow]:
+        if not is_list(data):
+            self._report(path, f"a list of flows, got {quoted(data)}")
+            return [_PLACEHOLDER]
+        return [self._flow(flow, (*path, index)) for index, flow in enumerate(data)]
+
+    def _field(self, kind: FieldKind, data: object, path: DocumentPath) -> object:
         match kind:
-            case "next" if is_mapping(value) and "function" in value:
-                self._known(value, ("function",), way)
-                return self._function(value["function"], way)
+            case "next" if is_mapping(data) and "function" in data:
+                self._check_keys(data, ("function",), path)
+                return self._function(data["function"], path)
             case "flow" | "next":
-                return self.flow(value, way)
-            case "flows" if is_list(value):
-                return [self.flow(form, (*way, index)) for index, form in enumerate(value)]
-            case "flows":
-                self._wrong(way, f"a list of flows, got {quoted(value)}")
-                return [_NOTHING]
+                return self._flow(data, path)
             case "function":
-                return self._function(value, way)
-            case "cases" if is_mapping(value):
-                return {
-                    self._object(t, way): self.flow(form, (*way, t)) for t, form in value.items()
-                }
+                return self._function(data, path)
             case "cases":
-                self._wrong(way, f"a mapping of types to flows, got {quoted(value)}")
-                return {}
-            case "schedule" if isinstance(value, str):
-                return self._made(way, read, value)
+                return self._cases(data, path)
+            case "schedule" if isinstance(data, str):
+                return self._build(path, read_schedule, data)
             case "state":
-                return self._state(value, way)
+                return self._state(data, path)
             case _:
-                return value
+                return data  # a number, which the function of the step checks
 
-    def _object(self, name: Any, way: Way) -> Any:
+    def _cases(self, data: object, path: DocumentPath) -> dict[object, AnyFlow]:
+        if not is_mapping(data):
+            self._report(path, f"a mapping of types to flows, got {quoted(data)}")
+            return {}
+        cases: dict[object, AnyFlow] = {}
+        for type_name, flow in data.items():
+            case = self._look_up(type_name, path)
+            cases[case] = self._flow(flow, (*path, type_name))
+        return cases
+
+    def _look_up(self, name: object, path: DocumentPath) -> object:
+        """Return the object of a name in the registry; None after a problem."""
         if not isinstance(name, str):
-            self._wrong(way, f"a name, got {quoted(name)}")
+            self._report(path, f"a name, got {quoted(name)}")
             return None
         try:
             return self._names[name]
         except KeyError:
-            self._wrong(way, self._names.why_not(name))
+            self._report(path, self._names.why_not(name))
             return None
 
-    def _function(self, name: Any, way: Way) -> Any:
-        found = self._object(name, way)
-        if is_agent(found) or is_flow(found):
-            instead = INSTEAD.get(str(way[-1]))
-            what = f"write {{{instead}: {name}}}" if instead else "name a function"
-            self._wrong(way, f"{name!r} is an agent, not a function; {what}")
-        return found
+    def _function(self, name: object, path: DocumentPath) -> object:
+        function = self._look_up(name, path)
+        if is_agent(function) or is_flow(function):
+            method = METHOD_FOR_FLOWS.get(str(path[-1]))
+            advice = f"write {{{method}: {name}}}" if method else "name a function"
+            self._report(path, f"{name!r} is an agent, not a function; {advice}")
+        return function
 
-    def _state(self, value: Any, way: Way) -> Any:
-        if is_mapping(value):
-            if set(value) == {"function"}:
-                return self._function(value["function"], way)
-            if set(value) == {"value"}:
-                value = value["value"]
+    def _state(self, data: object, path: DocumentPath) -> object:
+        if is_mapping(data):
+            if set(data) == {"function"}:
+                return self._function(data["function"], path)
+            if set(data) == {"value"}:
+                data = data["value"]
             else:
-                self._wrong(way, 'a mapping is written as {"value": {...}}')
-        if not is_data(value):
-            what = f"{quoted(value)} cannot be written as JSON; put a text in quotes, or"
-            self._wrong(way, f"{what} use a function that returns the value, {{function: name}}")
-        return value
+                self._report(path, 'a mapping is written as {"value": {...}}')
+        if not is_json_data(data):
+            self._report(
+                path,
+                f"{quoted(data)} cannot be written as JSON; put a text in quotes, or use a "
+                "function that returns the value, {function: name}",
+            )
+        return data
 
-    def _fields(
-        self, value: Any, needed: tuple[str, ...], known: tuple[str, ...], way: Way
-    ) -> dict[str, Any]:
-        if not is_mapping(value):
-            self._wrong(way, f"a mapping with {' and '.join(needed)}, got {quoted(value)}")
+    def _checked_fields(
+        self, data: object, required: tuple[str, ...], allowed: tuple[str, ...], path: DocumentPath
+    ) -> dict[str, object]:
+        if not is_mapping(data):
+            self._report(path, f"a mapping with {' and '.join(required)}, got {quoted(data)}")
             return {}
-        self._known(value, known, way)
-        for name in needed:
-            if name not in value:
-                self._wrong(way, f"{name!r} is missing")
-        return value
+        self._check_keys(data, allowed, path)
+        for name in required:
+            if name not in data:
+                self._report(path, f"{name!r} is missing")
+        return data
 
-    def _known(self, fields: dict[str, Any], known: tuple[str, ...], way: Way) -> None:
-        for name in fields:
-            if name not in known:
-                self._wrong((*way, name), f"is not allowed here{_meant(name, known)}")
+    def _check_keys(
+        self, mapping: dict[str, object], allowed: tuple[str, ...], path: DocumentPath
+    ) -> None:
+        for key in mapping:
+            if key not in allowed:
+                self._report((*path, key), f"is not allowed here{_suggestion(key, allowed)}")
 
-    def _made(
-        self, way: Way, make: Callable[..., T], *arguments: Any, **more: Any
-    ) -> T | Flow[Any, Any]:
-        """Call what a program would call, and keep what it says against the arguments."""
-        # What is inside has been read just now, so the last problem tells whether it is wrong.
-        if self._last_wrong is not None and self._last_wrong[: len(way)] == way:
-            return _NOTHING
+    def _build(
+        self, path: DocumentPath, make: Callable[..., T], *arguments: object, **keywords: object
+    ) -> T | AnyFlow:
+        """Call what a program would call, and report its errors as problems."""
+        # An argument that has a problem already would cause a second, misleading one. The
+        # arguments were read just before, so such a problem is the last one.
+        last_path = self._last_problem_path
+        if last_path is not None and last_path[: len(path)] == path:
+            return _PLACEHOLDER
         try:
-            return make(*arguments, **more)
+            return make(*arguments, **keywords)
         except (TypeError, ValueError) as error:
-            said = str(error).removeprefix(f"{way[-1]}: " if way else "")  # the place names it
-            self._wrong(way, one_line(said, _SAID))
-            return _NOTHING
+            # The error begins with the name of the step, with which the place ends already.
+            what = str(error).removeprefix(f"{path[-1]}: ")
+            self._report(path, one_line(what, MAX_PROBLEM_WIDTH))
+            return _PLACEHOLDER
 
-    def _wrong(self, way: Way, what: str) -> None:
-        self._last_wrong = way
-        self._problems.append(f"{self.place(way)}: {what}")
-        if len(self._problems) == MOST_PROBLEMS:
+    def _report(self, path: DocumentPath, what: str) -> None:
+        self._last_problem_path = path
+        self._problems.append(f"{self.describe_place(path)}: {what}")
+        if len(self._problems) == MAX_PROBLEMS:
             raise BadFlow((*self._problems, "there may be more problems: reading stopped here"))
 
 
-def _references(form: Any) -> Iterator[str]:
-    """Yield the names of the parts that a form refers to."""
-    work = [form]
-    while work:
-        each = work.pop()
-        if is_mapping(each):
-            name = each.get("flow")
-            if len(each) == 1 and isinstance(name, str):
+def _is_function_with_arguments(value: object) -> bool:
+    if isinstance(value, type) or not callable(value):
+        return False
+    return constructors.missing_argument(value) is not None
+
+
+def _references(flow_data: object) -> Iterator[str]:
+    """Yield the names of the parts that a written flow refers to."""
+    stack = [flow_data]
+    while stack:
+        data = stack.pop()
+        if is_mapping(data):
+            name = data.get("flow")
+            if len(data) == 1 and isinstance(name, str):
                 yield name
             else:
-                work += each.values()
-        elif is_list(each):
-            work += each
+                stack.extend(data.values())
+        elif is_list(data):
+            stack.extend(data)
 
 
-def _meant(name: object, known: tuple[str, ...]) -> str:
-    return did_you_mean(name, known, 2, 0.5) if isinstance(name, str) else ""
-
-
-_NOTHING: Final[Flow[Any, Any]] = constructors.pure(str)
-"""Stands where a flow is wrong, so that reading can go on."""
+def _suggestion(key: object, allowed: tuple[str, ...]) -> str:
+    if not isinstance(key, str):
+        return ""
+    return did_you_mean(key, allowed, most=2, cutoff=0.5)

@@ -1,0 +1,124 @@
+"""Go through the nodes of a flow, for all that writes, checks or draws one.
+
+A *chain* is a flow as a list of steps: the node that begins it, and one node for each method that
+was called on it. Places are named as in written flows: `flow[2].guard[1]` is the second step of the
+flow in a `guard`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from effactor.flow._flow import AnyFlow, is_flow
+from effactor.flow._nodes import MethodStep
+from effactor.flow._step_table import STEP_NAMES, STEPS, FieldKind
+
+
+class PlacedFlow(NamedTuple):
+    """A flow, or one node of it, with the place where it is written."""
+
+    flow: AnyFlow
+    place: str
+
+
+class StepField(NamedTuple):
+    """A field of a node. *suffix* leads from the place of the node to that of the field."""
+
+    name: str
+    kind: FieldKind
+    value: Any  # its type depends on `kind`
+    suffix: str
+
+
+def fields_of(node: AnyFlow) -> list[StepField]:
+    """List the fields of a node; none for a node that is not in the table of steps."""
+    step_name = STEP_NAMES.get(type(node))
+    if step_name is None:
+        return []
+    kinds = STEPS[step_name].fields
+    fields: list[StepField] = []
+    for name, kind in kinds.items():
+        suffix = f".{step_name}.{name}" if len(kinds) > 1 else f".{step_name}"
+        fields.append(StepField(name, kind, getattr(node, name), suffix))
+    return fields
+
+
+def chain_of(flow: AnyFlow) -> list[AnyFlow]:
+    """List the nodes of a flow from its beginning to its last step."""
+    chain = [flow]
+    while isinstance(flow, MethodStep):
+        flow = flow.source
+        chain.append(flow)
+    chain.reverse()
+    return chain
+
+
+def inner_flows(node: AnyFlow, place: str) -> list[PlacedFlow]:
+    """List the flows inside the node at *place*, except the flow before it."""
+    inner: list[PlacedFlow] = []
+    for field in fields_of(node):
+        field_place = place + field.suffix
+        if field.kind == "flow":
+            inner.append(PlacedFlow(field.value, field_place))
+        elif field.kind == "flows":
+            for index, flow in enumerate(field.value):
+                inner.append(PlacedFlow(flow, f"{field_place}[{index}]"))
+        elif field.kind == "cases":
+            for case, flow in field.value:
+                inner.append(PlacedFlow(flow, f"{field_place}.{case.__name__}"))
+        elif field.kind == "next" and is_flow(field.value):
+            # A flow of one step is written without the `flat_map` around it.
+            has_several_steps = isinstance(field.value, MethodStep)
+            inner.append(PlacedFlow(field.value, field_place if has_several_steps else place))
+    return inner
+
+
+def numbered_places(chain: list[AnyFlow], place: str) -> list[str]:
+    """Return where the nodes of a chain are written, if the chain is at *place*."""
+    if len(chain) == 1:
+        return [place]
+    return [f"{place}[{index}]" for index in range(len(chain))]
+
+
+class _ChainVisit(NamedTuple):
+    flow: AnyFlow
+    place: str
+    inner_flows_are_done: bool = False
+
+
+def chains_inner_first(
+    flow: AnyFlow, places_of: Callable[[list[AnyFlow], str], list[str]] = numbered_places
+) -> Iterator[list[PlacedFlow]]:
+    """Yield each chain of a flow once, after the chains inside it, as nodes with their places.
+
+    It uses no recursion, because a flow may be thousands of nodes deep.
+    """
+    done_ids: set[int] = set()
+    stack = [_ChainVisit(flow, "flow")]
+    while stack:
+        visit = stack.pop()
+        if id(visit.flow) in done_ids:
+            continue
+        nodes = chain_of(visit.flow)
+        chain = list(map(PlacedFlow, nodes, places_of(nodes, visit.place)))
+        if visit.inner_flows_are_done:
+            done_ids.add(id(visit.flow))
+            yield chain
+            continue
+        stack.append(visit._replace(inner_flows_are_done=True))
+        # In reverse, so that they leave the stack in the order in which they are written.
+        for node, place in reversed(chain):
+            inner = reversed(inner_flows(node, place))
+            stack.extend(_ChainVisit(part.flow, part.place) for part in inner)
+
+
+def reading_order(problem: str) -> list[tuple[bool, int, str]]:
+    """Return the key that sorts problems by the places at their start, with `[10]` after `[9]`."""
+    place = problem.partition(":")[0]
+    key: list[tuple[bool, int, str]] = []
+    for part in re.split(r"[.\[\]]+", place):
+        index = int(part) if part.isdigit() else 0
+        key.append((part.isdigit(), index, part))
+    return key
