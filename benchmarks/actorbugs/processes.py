@@ -29,6 +29,7 @@ from effactor.interpreters import Faults, RedisBroker, RedisMailbox, RedisModel
 from effactor.middleware import SkipRepeats
 from effactor.topics import Subscription, free_publish, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 
 @asynccontextmanager
@@ -81,7 +82,7 @@ async def kept_but_not_told(*, tells_first: bool = False) -> None:
         orders = await shop.spawn(
             partial(Orders, disk, tells_first=tells_first),
             "orders",
-            mailbox=RedisMailbox(system_of(shop).topics.broker, "orders"),
+            mailbox=RedisMailbox(topics_of(system_of(shop)).broker, "orders"),
             middlewares=[SkipRepeats(disk.__contains__)],
         )
         await orders.tell(1)

@@ -47,6 +47,7 @@ from effactor.streams._stream import Stream
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
+from effactor_interpreters.runtime.topics.part import topics_of
 
 Many: TypeAlias = Iterable[V] | AsyncIterable[V]
 """The values for `map` and `join`: an iterable or an async iterable."""
@@ -198,7 +199,7 @@ class StreamAgent(Generic[V, R]):
 
         :meta private:
         """
-        broker = self.topic.app.connected().system.topics.broker
+        broker = topics_of(self.topic.app.connected().system).broker
         return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
@@ -217,7 +218,7 @@ class StreamAgent(Generic[V, R]):
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
             raise HandlerFailed(self.name, value, reply.error)
-        return here.system.topics.decode(topic.codec, reply.value)  # type: ignore[no-any-return]
+        return topics_of(here.system).decode(topic.codec, reply.value)  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ many events
 

@@ -56,6 +56,7 @@ from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
 from effactor_interpreters.fibers.spans import CurrentSpan
 from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -152,10 +153,10 @@ class EventConsumer:
         self._is_ending = False
 
         wanted = [Subscription(it, self.group, lease=self._lease, **rules) for it in topic.parts]
-        self.system.topics.loops[self] = None
+        topics_of(self.system).loops[self] = None
         shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [
-            self.system.topics.join(each, self._wake, temporary=group is None, shared=shared)
+            topics_of(self.system).join(each, self._wake, temporary=group is None, shared=shared)
             for each in wanted
         ]
         if group and concurrency == 1 and (stores := topic.app.tables.timed):
@@ -287,7 +288,7 @@ class EventConsumer:
             member.dead_letter(batch, number, message.value, name, reason)
             return ()
         try:
-            return (self.system.topics.decode(member.rules.topics, message.value),)
+            return (topics_of(self.system).decode(member.rules.topics, message.value),)
         except Undecodable as error:
             self.asks.refuse(self.taken, str(error))
             member.dead_letter(batch, number, message.value, name, str(error), UNDECODABLE)
@@ -310,7 +311,10 @@ class EventConsumer:
     def lists(self, items: Iterator[Any], *, size: int, within: float) -> Iterator[Any]:
         """Add the items that are there to the list, and yield it whenever it is due."""
         # With more, senders would wait for room; later, other workers would get the events.
-        size, within = min(size, self.system.topics.broker.capacity), min(within, self._lease / 2)
+        size, within = (
+            min(size, topics_of(self.system).broker.capacity),
+            min(within, self._lease / 2),
+        )
         while True:
             self.listed.size = size
             for item in items:
@@ -479,13 +483,13 @@ class EventConsumer:
 
     def leave(self) -> None:
         """Leave the group. Other members get the events that were not handled."""
-        if self not in self.system.topics.loops:
+        if self not in topics_of(self.system).loops:
             return
         self.end()
         self.is_over = True
         self.acknowledge(self.handled, at_once=True)
         self._forget()
-        self.system.topics.loops.pop(self, None)
+        topics_of(self.system).loops.pop(self, None)
         is_tried = self.next is None and self.event is not None and self.event.number > self.handled
         for member in self._members:
             member.leave(is_tried=is_tried)

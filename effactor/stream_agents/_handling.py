@@ -20,6 +20,7 @@ from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor_interpreters.runtime.messages.dead_letters import LATE
 from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, TimerHandle
@@ -114,13 +115,13 @@ async def send(
     system: System, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
 ) -> None:
     """Publish with the acknowledgement of the agent's event that this task handles, or else now."""
-    broker, event, key = system.topics.broker, agents_event(), topic.key_of(message, key)
+    broker, event, key = topics_of(system).broker, agents_event(), topic.key_of(message, key)
     if (last := HANDLED.get()) and last.has_failed and last.consumer.is_kept:
         what = f"nothing is sent to {topic.name}: the event that started this task has failed"
         system.log.warning(text := f"{what}; start a lasting task with @app.task")
         raise RuntimeError(text)
     system.told += 1
-    if event is not None and event.consumer.system.topics.broker is broker:
+    if event is not None and topics_of(event.consumer.system).broker is broker:
         event.outputs.append(Output(broker.prepare(topic, message, key, partition)))
     elif (waits := broker.publish(topic, message, key, None, partition)) is not None:
         await waits
@@ -168,7 +169,7 @@ class Changes(EventAttempt):
 
     def reads(self, origin: str) -> bool:
         """Tell whether the app still handles events of an origin, and does not send them on."""
-        loops: Any = self.consumer.system.topics.loops  # not all of them are consumers
+        loops: Any = topics_of(self.consumer.system).loops  # not all of them are consumers
         last = (each for each in loops if getattr(each, "next", each) is None)
         return any(origin == origin_of(each, name) for each in last for name in each.topic.topics)
 
@@ -184,7 +185,7 @@ class Changes(EventAttempt):
     def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
         prepare, consumer, origin = (
-            self.consumer.system.topics.broker.prepare,
+            topics_of(self.consumer.system).broker.prepare,
             self.consumer,
             self.origin,
         )
@@ -250,7 +251,7 @@ class Changes(EventAttempt):
 def origin_of(consumer: EventConsumer, name: str) -> str:
     """Describe a group and one of its topics. These decide which keys are in which partition."""
     topic = consumer.topic.parts[consumer.topic.topics.index(name)]
-    partitions = consumer.system.topics.broker.count_partitions(topic)
+    partitions = topics_of(consumer.system).broker.count_partitions(topic)
     return f"{consumer.group} from {topic.name}[{partitions}]"
 
 

@@ -25,6 +25,7 @@ from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded, Envelope
 from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
@@ -90,7 +91,7 @@ class ReplyTopics:
         self._waiting: dict[str, tuple[str, Any, Future[Envelope]]] = {}  # by correlation id
         self._causes: dict[str, Exception] = {}  # of failures in this process, by correlation id
         self.sending: Final[set[Task[None]]] = set()
-        self._broker = system.topics.broker
+        self._broker = topics_of(system).broker
         self._detach = [self._broker.attach(self)]
 
     async def ask(

@@ -39,6 +39,7 @@ from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -168,7 +169,7 @@ class TableStore:
         """Read the changelog, as far as it has come; `receive` gets the rest."""
         self.reset()
         early = self._early = []
-        latest = await system.topics.broker.latest(self.changelog)
+        latest = await topics_of(system).broker.latest(self.changelog)
         self._early = None
         self.system = system
         self._codec = self.changelog.codec.including(encoding_of(system).codec)

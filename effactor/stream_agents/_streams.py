@@ -26,6 +26,7 @@ from effactor.streams._steps import Map
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.topics._codecs import Envelope
 from effactor.topics._topic import Key
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from effactor import stream_agents
@@ -278,7 +279,7 @@ class StreamT(Stream[V_co]):
             raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
         consumer = self._open()
         source = self.topic
-        partitions = consumer.system.topics.broker.count_partitions(source.parts[0])
+        partitions = topics_of(consumer.system).broker.count_partitions(source.parts[0])
         kind = object if self._steps else source.plain.type  # a step may make other events
         target = source.app.topic(
             f"{consumer.group}.by-{called}", value_type=kind, partitions=partitions

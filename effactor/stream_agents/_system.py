@@ -29,6 +29,7 @@ from effactor.stream_agents._replies import ReplyTopics
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -59,7 +60,7 @@ class AppSystem:
         self._others: set[asyncio.Task[None]] = set()  # tasks, timers and what sends events on
         for agent in app.agents.values():  # whose workers may start later than their senders
             for part in agent.topic.parts:
-                self.system.topics.broker.begin(Subscription(part, agent.group))
+                topics_of(self.system).broker.begin(Subscription(part, agent.group))
 
     @cached_property
     def replies(self) -> ReplyTopics:
@@ -75,13 +76,13 @@ class AppSystem:
         """Start the agents and some tasks."""
         self.has_begun = True
         self.system.enter()  # so that `async for` knows where to run streams
-        await self.system.topics.broker.start()
+        await topics_of(self.system).broker.start()
         if self._app.tables:
             await self._app.tables.restore(self.system)
         # All join their groups before any of them sends events to another.
         for agent in self._app.agents.values():
             self.instances += [Instance(agent) for _ in range(agent.concurrency)]
-        await self.system.topics.broker.start()  # then it knows the partitions, for `group_by`
+        await topics_of(self.system).broker.start()  # then it knows the partitions, for `group_by`
         for instance in self.instances:
             self.run(instance.agent.name, instance.run, agent=True)
         for name, function in tasks:
@@ -110,7 +111,9 @@ class AppSystem:
         self.is_stopping = True
         try:
             await _end(self._others, 0)
-            for loop in list(self.system.topics.loops):  # over events, also those of code elsewhere
+            for loop in list(
+                topics_of(self.system).loops
+            ):  # over events, also those of code elsewhere
                 loop.end()
             await _end(self._agents, timeout)
             await _end(self.replies.sending, timeout)

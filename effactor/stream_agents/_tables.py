@@ -33,6 +33,7 @@ from effactor.streams._event_time import LONGEST
 from effactor.streams._windows import Windows
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import Key, topic
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.system import System
@@ -349,7 +350,7 @@ class Tables:
 
     async def restore(self, system: System) -> None:
         """Read all tables from their changelogs, before the first event is handled."""
-        broker = system.topics.broker
+        broker = topics_of(system).broker
         changelogs = [store.changelog for store in self._stores.values()]
         self._detach = [broker.attach(self), *map(broker.listen, changelogs)]
         for store in self._stores.values():

@@ -46,6 +46,7 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._stores import ChangelogWrite, Entry, TableStore
 from effactor.streams._event_time import moment
 from effactor.topics._codecs import Envelope
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -113,7 +114,7 @@ class TimedStore(TableStore, ABC):
         if consumer.group not in self.groups.values():
             return [] if number is None else [number]
         live, size = (
-            [getattr(it, "group", "") for it in consumer.system.topics.loops],
+            [getattr(it, "group", "") for it in topics_of(consumer.system).loops],
             _size(consumer),
         )
         own = [at for at, its in self.groups.items() if its == consumer.group or its not in live]
@@ -374,7 +375,7 @@ class Windowed(TimedStore):
 
 
 def _size(consumer: EventConsumer) -> int:
-    return max(map(consumer.system.topics.broker.count_partitions, consumer.topic.parts))
+    return max(map(topics_of(consumer.system).broker.count_partitions, consumer.topic.parts))
 
 
 def _discard(groups: dict[Any, dict[Any, Key]], group: Any, member: Any) -> None:
@@ -439,7 +440,7 @@ async def _pass_time(
 
 async def _groups(consumer: EventConsumer) -> list[Group]:
     """Describe the group in each topic of a consumer. Kafka knows it once it has partitions."""
-    names, group = consumer.topic.topics, consumer.system.topics.broker.group
+    names, group = consumer.topic.topics, topics_of(consumer.system).broker.group
     while True:
         found = [it for name in names if (it := await group(name, consumer.group))]
         if len(found) == len(names):

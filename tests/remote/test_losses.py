@@ -15,6 +15,7 @@ from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry, handler
 from effactor.errors import ActorStopped, AskLost
 from effactor.interpreters import RedisBroker, RedisMailbox, RedisModel, RedisRegistryStore
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from worlds import World
@@ -122,8 +123,8 @@ def test_a_message_is_not_sent_again_after_a_later_one_has_arrived(world: World)
         server = RedisModel()
         async with process("shop", server) as shop, process("web", server) as web:
             await web.ask(CLERK, 0)
-            shop_broker: Any = system_of(shop).topics.broker
-            web_broker: Any = system_of(web).topics.broker
+            shop_broker: Any = topics_of(system_of(shop)).broker
+            web_broker: Any = topics_of(system_of(web)).broker
             inbox = shop_broker.session.inbox
             session = web_broker.session
             clerk = await web.get_actor(CLERK.path)
@@ -165,8 +166,8 @@ def test_an_actor_does_not_begin_a_message_whose_lease_has_ended(world: World) -
         other = Clerk()
         away = Network(server)
         async with process("a", away) as a, process("b", server) as b:
-            box_of_a = RedisMailbox(system_of(a).topics.broker, "box", lease=4)
-            box_of_b = RedisMailbox(system_of(b).topics.broker, "box", lease=4)
+            box_of_a = RedisMailbox(topics_of(system_of(a)).broker, "box", lease=4)
+            box_of_b = RedisMailbox(topics_of(system_of(b)).broker, "box", lease=4)
             starting = asyncio.ensure_future(a.spawn(lambda: slow, "slow", mailbox=box_of_a))
             await asyncio.sleep(1)
             await a.tell("/slow", 0)

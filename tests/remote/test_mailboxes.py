@@ -24,6 +24,7 @@ from effactor.interpreters import RedisMailbox, RedisModel, simulate
 from effactor.middleware import SkipRepeats
 from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from remote.conftest import Connect, Run
@@ -73,7 +74,7 @@ def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         log: Log = []
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 1), "worker", mailbox=box)
             for number in range(4):
                 await worker.tell(number)
@@ -81,7 +82,7 @@ def test_messages_are_handled_in_order_and_survive_the_actor(run: Run) -> None:
             await worker.stop("now")  # in the middle of the second message
             await worker.join()
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             assert await worker.ask("last") == "done last"
         return log
@@ -103,7 +104,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
             workers: list[ActorRef[int | str]] = []
             for log in logs:
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system_of(system).topics.broker, "inbox")
+                box = RedisMailbox(topics_of(system_of(system)).broker, "inbox")
                 workers.append(await system.spawn(partial(Worker, log, 0.1), mailbox=box))
             for number in range(10):
                 await workers[number % 2].tell(number)
@@ -120,7 +121,7 @@ def test_one_actor_at_a_time_takes_messages_in_all_processes(run: Run) -> None:
 def test_a_message_that_fails_each_time_is_a_dead_letter(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox", max_attempts=3)
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox", max_attempts=3)
             log: Log = []
             worker = await shop.spawn(lambda: Worker(log), "worker", mailbox=box)
             with pytest.raises(ValueError, match="bad"):
@@ -144,14 +145,14 @@ def test_a_full_mailbox_follows_its_rule(run: Run, overflow: Any, sender: str) -
             ActorSystem("web", broker=connect()) as web,
         ):
             log: Log = []
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2, overflow=overflow)
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox", 2, overflow=overflow)
             worker = await shop.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             await worker.tell(0)
             await asyncio.sleep(1)  # it is being handled, and still counts
             if sender == "by address":
                 worker = await web.get_actor(WORKER)
             elif sender == "by the mailbox":
-                box = RedisMailbox(system_of(web).topics.broker, "inbox", 2, overflow=overflow)
+                box = RedisMailbox(topics_of(system_of(web)).broker, "inbox", 2, overflow=overflow)
                 worker = await web.spawn(lambda: Worker(log, 10), "worker", mailbox=box)
             rejected: list[int] = []
             for number in (1, 2, 3):
@@ -207,7 +208,7 @@ def test_no_message_overtakes_one_that_waits_for_room(run: Run) -> None:
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
             log: Log = []
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 2)
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox", 2)
             worker = await shop.spawn(lambda: Worker(log, 0.03), "worker", mailbox=box)
             for number in range(10):
                 worker.tell_nowait(number)
@@ -225,7 +226,7 @@ def test_an_ask_gets_its_reply_from_the_actor_that_takes_the_messages(run: Run) 
             replies: list[str] = []
             for log in logs:
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system_of(system).topics.broker, "inbox")
+                box = RedisMailbox(topics_of(system_of(system)).broker, "inbox")
                 worker = await system.spawn(partial(Worker, log), mailbox=box)
                 replies.append(await worker.ask(len(replies)))
                 with pytest.raises(ValueError, match="bad"):
@@ -239,7 +240,7 @@ def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(ru
     async def scenario(connect: Connect) -> Any:
         log: Log = []
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             worker = await shop.spawn(lambda: Worker(log, 10), mailbox=box)
             asks = [worker.ask_nowait(number) for number in (1, 2)]
             await asyncio.sleep(1)
@@ -254,7 +255,9 @@ def test_asks_that_a_stop_interrupts_are_lost_and_the_next_actor_handles_them(ru
 def test_an_ask_whose_message_is_dropped_ends(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox", 1, overflow="drop_oldest")
+            box = RedisMailbox(
+                topics_of(system_of(shop)).broker, "inbox", 1, overflow="drop_oldest"
+            )
             worker = await shop.spawn(lambda: Worker([], 10), mailbox=box)
             await worker.tell(0)
             await asyncio.sleep(1)
@@ -273,7 +276,7 @@ def test_the_lease_lasts_as_long_as_the_handler_runs(run: Run) -> None:
             workers: list[ActorRef[int | str]] = []
             for _ in range(2):
                 system = await stack.enter_async_context(ActorSystem(broker=connect()))
-                box = RedisMailbox(system_of(system).topics.broker, "inbox", lease=2)
+                box = RedisMailbox(topics_of(system_of(system)).broker, "inbox", lease=2)
                 workers.append(await system.spawn(lambda: Worker(log, 7), mailbox=box))
             await workers[0].tell(1)
             await asyncio.sleep(30)
@@ -294,7 +297,7 @@ def test_the_options_of_a_message_are_stored_with_it(run: Run) -> None:
         read.clear()
         async with ActorSystem("shop", broker=connect()) as shop:
             reader = await shop.spawn(
-                Reader, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox")
+                Reader, mailbox=RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             )
             options = SendOptions(id="order-1", correlation_id="c", headers={"topic": "inbox"})
             await reader.tell(1, options=options)
@@ -330,7 +333,7 @@ def test_to_wait_for_room_in_the_own_mailbox_is_a_deadlock(run: Run, maxlen: int
     async def scenario(connect: Connect) -> Any:
         async with ActorSystem("shop", broker=connect()) as shop:
             echo = await shop.spawn(
-                Echo, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox", maxlen)
+                Echo, mailbox=RedisMailbox(topics_of(system_of(shop)).broker, "inbox", maxlen)
             )
             asks = [echo.ask_nowait(number) for number in range(4)]
             return (await asyncio.gather(*asks, return_exceptions=True))[-1]
@@ -348,7 +351,7 @@ def test_a_tell_whose_sender_stops_waiting_for_room_is_cancelled(run: Run, kind:
         ):
             log: Log = []
             box = (
-                RedisMailbox(system_of(shop).topics.broker, "a", 2)
+                RedisMailbox(topics_of(system_of(shop)).broker, "a", 2)
                 if kind == "redis"
                 else MemoryMailbox(1)
             )
@@ -371,7 +374,7 @@ def test_a_virtual_actor_is_refused(run: Run) -> None:
 
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             with pytest.raises(ValueError, match="all ids would share its messages"):
                 await VirtualActorRegistry(shop).tell(Cart, "ada", 1, mailbox=box)
 
@@ -386,7 +389,7 @@ def test_stashing_is_refused(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
             ref = await shop.spawn(
-                Stasher, mailbox=RedisMailbox(system_of(shop).topics.broker, "inbox")
+                Stasher, mailbox=RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             )
             with pytest.raises(RuntimeError, match="keep the message in the actor's state"):
                 await ref.ask(1)
@@ -416,7 +419,7 @@ def test_repeats_are_left_out_by_their_ids(run: Run) -> None:
             for _ in range(3):
                 ledger = await bank.spawn(
                     Ledger,
-                    mailbox=RedisMailbox(system_of(bank).topics.broker, "ledger"),
+                    mailbox=RedisMailbox(topics_of(system_of(bank)).broker, "ledger"),
                     middlewares=[SkipRepeats(handled.__contains__)],
                 )
                 await ledger.tell(len(handled))
@@ -431,7 +434,7 @@ def test_repeats_are_left_out_by_their_ids(run: Run) -> None:
 def test_what_cannot_travel_is_refused_at_the_sender(run: Run) -> None:
     async def scenario(connect: Connect) -> None:
         async with ActorSystem("shop", broker=connect()) as shop:
-            box = RedisMailbox(system_of(shop).topics.broker, "inbox")
+            box = RedisMailbox(topics_of(system_of(shop)).broker, "inbox")
             worker = await shop.spawn(lambda: Worker([]), "worker", mailbox=box)
             with pytest.raises(Unencodable):
                 await worker.tell(print)  # type: ignore[arg-type] # pyright: ignore[reportArgumentType]

@@ -23,6 +23,7 @@ from effactor.errors import AskLost
 from effactor.interpreters import RedisBroker, RedisMailbox, RedisRegistryStore
 from effactor.topics import Subscription
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
@@ -142,7 +143,7 @@ class Gated(Actor[int]):
         self.handled.put_nowait(message)
 
     async def start_in(self, system: ActorSystem) -> None:
-        broker = system_of(system).topics.broker
+        broker = topics_of(system_of(system)).broker
         mailbox = RedisMailbox(broker, "box") if self.kind == "mailbox" else None
         await system.spawn(lambda: self, "worker", mailbox=mailbox)
         await broker.start()  # until the server knows its subscription
@@ -208,7 +209,7 @@ def test_messages_wait_while_the_server_is_gone(server: RedisServer, kind: str) 
         ):
             box = None
             if kind == "mailbox":
-                box = RedisMailbox(system_of(workers).topics.broker, "box")
+                box = RedisMailbox(topics_of(system_of(workers)).broker, "box")
             ref = await workers.spawn(Worker, "worker", mailbox=box)
             target = ref if kind == "mailbox" else WORKER
             assert await web.ask(WORKER, 1) == 1

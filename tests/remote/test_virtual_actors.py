@@ -30,6 +30,7 @@ from effactor.errors import ActorStopped, AskLost, MailboxFull, Unencodable
 from effactor.interpreters import RedisBroker, RedisModel, RedisRegistryStore
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -405,7 +406,7 @@ async def test_what_a_crashed_process_has_left_goes_by_itself(world: World, surv
         await others.ask(Cart, "kept", "a")
         keys = [f"effactor:{key}" for key in ("system:shop", "subscribers:news", "virtual:shop")]
         asked = ("SMEMBERS", keys[0]), ("SMEMBERS", keys[1]), ("HGETALL", keys[2])
-        crashed_broker: Any = system_of(crashed).topics.broker
+        crashed_broker: Any = topics_of(system_of(crashed)).broker
         dead = crashed_broker.session.process.encode()
         living = broker.session.process.encode()
         assert all(dead in names for names in await broker.session.call(*asked))

@@ -16,6 +16,7 @@ from effactor.stream_agents import App, Record, StreamT
 from effactor.streams import every, stream_of
 from effactor.topics import Encoded, topic
 from effactor.topics._codecs import Envelope
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -288,7 +289,7 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
         app = App("fast")
         add = adding(app)
         async with app:
-            broker: Any = app.connected().system.topics.broker
+            broker: Any = topics_of(app.connected().system).broker
             publish = broker.publish
 
             def and_wait(*message: Any) -> Any:
@@ -361,7 +362,7 @@ def test_asks_are_programs_too(world: World) -> None:
 
 def in_a_second(app: App, topic: str) -> None:
     """Let the broker need a second for each message of a topic, as a server does."""
-    broker: Any = app.connected().system.topics.broker
+    broker: Any = topics_of(app.connected().system).broker
     publish = broker.publish
 
     async def later(*message: Any) -> None:
@@ -439,7 +440,7 @@ def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) ->
             ask = asyncio.create_task(add.ask(Add(1, 2), reply_to=shared, correlation_id="7"))
             await asyncio.sleep(0.1)
             await shared.send(value=Add(1, 1))
-            broker = app.connected().system.topics.broker
+            broker = topics_of(app.connected().system).broker
             for data in (b"{}", b"7", b'{"type":"int","value":0,"correlation_id":["7"]}'):
                 for name in ("effactor:Envelope", "shop:Order"):
                     broker.publish(topic("shared", object), Encoded(name, data), None, None)

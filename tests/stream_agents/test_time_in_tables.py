@@ -19,6 +19,7 @@ from effactor.errors import MessageDropped
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription, topic
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
@@ -126,7 +127,7 @@ def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_on
                 to = sender.topics[source % len(sender.topics)]
                 await to.send(value=views[-1], partition=source % 3)
             await asyncio.sleep(pause)
-        dead_letters = await workers[0].app.connected().system.topics.broker.dead_letters()
+        dead_letters = await topics_of(workers[0].app.connected().system).broker.dead_letters()
         for each in (*workers, sender):
             await each.app.stop()
         return dead_letters

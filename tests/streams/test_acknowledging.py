@@ -12,6 +12,7 @@ from effactor.interpreters import MemoryBroker
 from effactor.streams import Stream, received, stream_of
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -131,7 +132,7 @@ def test_the_streams_of_flat_map_leave_their_groups(world: World) -> None:
         members: list[int] = []
         for number in range(5):
             await asyncio.sleep(1)
-            members.append(len(system_of(system).topics.loops))
+            members.append(len(topics_of(system_of(system)).loops))
             await system.publish(numbers, number)
         return members, await working
 

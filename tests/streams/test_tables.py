@@ -24,6 +24,7 @@ from effactor.topics import topic
 from effactor.topics._broker import Batch, Output
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -63,7 +64,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
 
 
 def acknowledge(outputs: list[Output], *, is_stored: bool = True) -> None:
-    broker: Any = System.here("save").topics.broker
+    broker: Any = topics_of(System.here("save")).broker
     for publication, done in last_entries(outputs):
         if is_stored:
             broker.accept(*publication)
@@ -248,7 +249,7 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
 def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        broker = system_of(system).topics.broker
+        broker = topics_of(system_of(system)).broker
         await process.tables.restore(system_of(system))
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
@@ -394,7 +395,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
                 values.append(time)
             save(changes)
         changelog = topic("bank-x-windows-changelog", object)
-        entries = (await system_of(system).topics.broker.latest(changelog)).values()
+        entries = (await topics_of(system_of(system)).broker.latest(changelog)).values()
         values = [json.loads(it.data)["value"] for it in entries if it.type_name.endswith("Entry")]
         return values, [letter.message.time for letter in system.dead_letters]
 
@@ -443,7 +444,7 @@ def test_windows_expire_after_a_recovery(world: World) -> None:
         assert len(restored.windowed) == 100
         await restored.handle(Event("new", 100))
         return list(
-            await system_of(system).topics.broker.latest(
+            await topics_of(system_of(system)).broker.latest(
                 topic("bank-windowed-windows-changelog", object)
             )
         )

@@ -35,6 +35,7 @@ from effactor.topics import (
 )
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics import subscriptions
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -231,14 +232,14 @@ async def test_to_leave_a_loop_ends_its_subscription(system: ActorSystem, left: 
     del received
     await publish(system, 2, 3)
     assert list(system.dead_letters) == []
-    assert system_of(system).topics.route(prices.name) == ()
+    assert topics_of(system_of(system)).route(prices.name) == ()
 
 
 async def test_a_loop_that_nobody_keeps_waits_for_its_first_message(system: ActorSystem) -> None:
     first = asyncio.ensure_future(anext(aiter(system.messages(prices))))
     await publish(system, 1)
     assert (await first).value == 1
-    assert system_of(system).topics.route(prices.name) == ()
+    assert topics_of(system_of(system)).route(prices.name) == ()
 
 
 def test_an_envelope_says_what_was_published_where(world: World) -> None:

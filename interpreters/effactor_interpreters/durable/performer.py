@@ -35,6 +35,7 @@ from effactor_interpreters.durable.restarts import causes_of
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.virtual.activation import activations_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -148,7 +149,7 @@ class Performer:
         if class_of(operation) not in {Ask, Tell} or not operation.ref.path.startswith(ROOT):
             return False
         kind = operation.ref.path.removeprefix(ROOT).partition("/")[0]
-        return kind not in self._system.activations.kinds
+        return kind not in activations_of(self._system).kinds
 
     def why_not_performable(self, operation: Any) -> str | None:
         """Name the actor, handler or parameter that this code lacks for a step; or None."""

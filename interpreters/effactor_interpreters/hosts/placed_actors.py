@@ -28,9 +28,11 @@ from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unh
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.hosts.calls import keep
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
+from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped, policy_of
 from effactor_interpreters.runtime.messages.system_messages import Failure
 from effactor_interpreters.runtime.scheduling.states import instance_of
+from effactor_interpreters.runtime.topics.part import Topics, topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -95,7 +97,7 @@ class ToHost(MessageLink):
         self.residents: dict[str, ActorProxy] = {}  # by their paths
         self._subscribers: dict[ActorRef[Any], Any] = {}  # the proxies of children on the host
         self._failure: BaseException | None = None
-        self._first, self._is_greeted = _APART * next(system.dispatchers.numbers), False
+        self._first, self._is_greeted = _APART * next(dispatchers_of(system).numbers), False
         self.started: asyncio.Event = asyncio.Event()
         self.task: asyncio.Task[None] = system.loop.create_task(
             self._run(hosts), name="host", context=Context()
@@ -123,7 +125,7 @@ class ToHost(MessageLink):
         if not self._is_greeted:
             system = self.system
             settings = system.name, system.is_nameless, system.strategy, system.ask_timeout
-            await self.ask("greet", self._first, list(system.dispatchers.hosts), settings)
+            await self.ask("greet", self._first, list(dispatchers_of(system).hosts), settings)
             self._is_greeted = True
 
     def kill(self) -> None:
@@ -168,9 +170,9 @@ class ToHost(MessageLink):
     ) -> Any:
         """Publish a message of the actor *by*."""
         sender = by and self.system.find(by)
-        topic = self.system.topics.with_system_codec(topic)
+        topic = topics_of(self.system).with_system_codec(topic)
         with using(self.system.carrier.continued(trace)):
-            waits = self.system.topics.broker.publish(topic, message, key, sender, *more)
+            waits = topics_of(self.system).broker.publish(topic, message, key, sender, *more)
         return waits and follow(answer, asyncio.ensure_future(waits))
 
     def do_subscription(self, _answer: Answer, how: str, subscription: Any, ref: Any) -> None:
@@ -178,7 +180,7 @@ class ToHost(MessageLink):
         cell = self.owner(ref)
         if type(cell) is CellProxy:
             cell = self._subscribers.setdefault(ref, cell)
-        getattr(self.system.topics, how)(subscription, cell)
+        getattr(topics_of(self.system), how)(subscription, cell)
 
 
 @final
@@ -240,7 +242,9 @@ class ActorProxy(Actor[Any]):
             front.configuration.policy = policy_of(cell, self._policy) or front.configuration.policy
             front.configuration.settle()
             front.configuration.is_bare = False
-            cell.system.subscribe_to(front, [*kind.__effactor_behavior__.topics, *subscriptions])
+            cell.system.parts.get(Topics).subscribe_all(
+                front, [*kind.__effactor_behavior__.topics, *subscriptions]
+            )
         for hook in self._early_hooks:
             await link.ask("hook", cell.ref.path, *hook)
         return link

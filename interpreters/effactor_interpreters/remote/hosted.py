@@ -15,6 +15,8 @@ from effactor_interpreters.runtime.lifecycle.termination import call_when_stoppe
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.virtual.activation import activations_of
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -159,7 +161,7 @@ class HostedActors:
             reason = "belongs to a system that was shut down"
             reply.set_exception(ActorStopped(f"/{header.system}{header.path}", None, reason))
             return
-        cell = system.cells.get(header.path) or system.activations.at(header.path)
+        cell = system.cells.get(header.path) or activations_of(system).at(header.path)
         if header.kind == "lookup":
             reply.set_result(cell is not None)
             return
@@ -177,7 +179,7 @@ class HostedActors:
     def _decode(self, cell: Cell, encoded: Encoded) -> object:
         try:
             codec = codec_of(cell.behavior.message_types, self._codec)
-            return cell.system.topics.decode(codec, encoded)
+            return topics_of(cell.system).decode(codec, encoded)
         except Undecodable as error:
             reason = f"{error.reason}; {_HOW_TO_DECLARE}"
             raise Undecodable(encoded.type_name, encoded.data, reason) from None

@@ -48,6 +48,7 @@ from effactor_interpreters.runtime.messages.replies import ROOM_OF, handler_fail
 from effactor_interpreters.runtime.middleware.encoding import encoding_of
 from effactor_interpreters.runtime.scheduling.states import stopped_error
 from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.remote.hosted import RemoteReply
@@ -356,7 +357,7 @@ class RedisInbox(Inbox):
     @override
     def serve(self, actor: Cell) -> None:
         mailbox = self._mailbox
-        topics = actor.system.topics
+        topics = topics_of(actor.system)
         self.broker: RedisBroker = _shared_broker(mailbox.broker, topics)
         self._pending = RemoteActors.of(self.broker).pending
         codec = codec_of(actor.behavior.message_types, mailbox.codec).including(

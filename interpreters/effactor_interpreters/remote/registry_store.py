@@ -32,7 +32,8 @@ from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.messages.replies import handler_failed
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.activation import Activation, forward
+from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.virtual.activation import Activation, activations_of, forward
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
@@ -62,7 +63,7 @@ class RedisRegistryStore(RegistryStore):
 
     @override
     def serve(self, system: ActorSystem) -> None:
-        broker = system_of(system).topics.broker
+        broker = topics_of(system_of(system)).broker
         if not isinstance(broker, RedisBroker):
             raise TypeError(
                 f"RedisRegistryStore: the broker of {quoted(system)} does not connect other "
@@ -79,7 +80,7 @@ class RedisRegistryStore(RegistryStore):
         self._held_keys: dict[str, None] = {}  # the keys of the actors that are active here
         self._waiting: dict[VirtualId, list[MessageEnvelope]] = {}  # for the result of a claim
         self._cursor = b"0"  # where the search for claims of dead processes continues
-        self._system.activations.stand_in = self._new_proxy
+        activations_of(self._system).stand_in = self._new_proxy
         session.presence.expirations.append(lambda: self._lose(list(self._held_keys)))
         session.renewals.append(self._claim_again)
         session.reconnections.append(self._claim_again)
@@ -237,11 +238,11 @@ class RedisRegistryStore(RegistryStore):
         except asyncio.CancelledError:  # the session ends
             error = ActorStopped(name.path, None, _SHUTTING_DOWN)
         waiting = self._waiting.pop(name)
-        active = system.activations.active.get(name)
+        active = activations_of(system).active.get(name)
         is_claimed_here = not process and error is None
         if is_claimed_here and active is None and not system.closing:
             activation.start(waiting)
-            if name not in system.activations.active:  # its constructor has failed
+            if name not in activations_of(system).active:  # its constructor has failed
                 await self.delete(name.key)
             return
         for envelope in waiting:

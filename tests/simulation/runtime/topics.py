@@ -26,6 +26,7 @@ from effactor.topics import (
     topic,
 )
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence
@@ -218,7 +219,7 @@ class Office:
         self.play = play
         self.stays = stays
         self.record = Record(play)
-        topics: Any = system_of(play.system).topics
+        topics: Any = topics_of(system_of(play.system))
         self.broker = topics.broker = Watched(self.record, loses=loses)
         self.broker.attach(topics)
         self.notes = topic(
@@ -414,7 +415,7 @@ async def _strikes(
         await ref.stop(play.random.choice(modes))
     else:
         cell = system_of(play.system).find(ref)
-        topics: Any = system_of(play.system).topics
+        topics: Any = topics_of(system_of(play.system))
         for subscription, member in list(topics._consumers):
             if member is cell:
                 await play.system.run_free(free_unsubscribe(subscription, ref))

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, cast, final
 from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
+from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.termination import (
     policy_of,
     stop_by_policy,
@@ -28,21 +29,24 @@ if TYPE_CHECKING:
     from effactor.actors._pool import Pool
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.system.system import System
 
 
 @final
 class Worker(Routee):
     """An actor of a pool."""
 
-    __slots__ = ()
+    __slots__ = ("_is_first",)
 
-    def __init__(
-        self, system: System, actor: Actor[Any], parent: Cell | None, path: str, router: Router
-    ) -> None:
-        super().__init__(system, actor, parent, path)
+    def __init__(self, router: Router, actor: Actor[Any], path: str, *, is_first: bool) -> None:
+        super().__init__(router.front.system, actor, router.front, path)
         self.router = router
+        self._is_first = is_first
         self.own_variables: Context = self.variables
+
+    @property
+    @override
+    def declares_for(self) -> Cell | None:
+        return self.router.front if self._is_first else None
 
 
 @final
@@ -74,8 +78,6 @@ class PoolRouter(Router):
         for number in range(1, self._pool.size + 1):
             made = system.create(front, self._pool.worker, str(number), member_of=self)
             worker = cast("Worker", made)
-            if number == 1:
-                self._look_at(worker)
             if worker.starting:
                 wait = Wait(worker, START_OF)
                 system.world.deliver(worker, Question((START, wait)))
@@ -85,6 +87,13 @@ class PoolRouter(Router):
             self.routees[worker] = None
             self._idle[worker] = None
             when_stopped(worker, Callback(partial(self._left, worker)))
+
+    def new_worker(self, actor: Actor[Any], path: str) -> Worker:
+        """Make the cell of a worker. The first one that the pool ever has speaks for all."""
+        worker = Worker(self, actor, path, is_first=not self._knows_policy)
+        if not self.routees:
+            self._look_at(worker)
+        return worker
 
     def _look_at(self, worker: Worker) -> None:
         """Check the workers' class, and apply its stop policy to the pool as a whole."""
@@ -105,14 +114,12 @@ class PoolRouter(Router):
             )
         name = configuration.props.dispatcher
         if name:
-            self.front.system.dispatchers.find(name, worker)  # which may refuse it
+            dispatchers_of(self.front.system).find(name, worker)  # which may refuse it
         if not self._knows_policy:
             self._knows_policy = True
             configuration.policy = policy_of(worker, worker.actor.stop_policy())
             configuration.settle()
             configuration.is_bare &= not worker.behavior.reads_envelopes
-            if worker.behavior.subscribes:
-                self.front.system.subscribe(self.front, worker)
 
     @override
     def retire(self) -> None:

@@ -59,6 +59,7 @@ class Deliveries:
     """A member of a consumer group, with the rules of its subscription."""
 
     system: System
+    _subscriptions: Subscriptions
     rules: Subscription[Any]
     _wake: Callable[[], None]
     _member: Member
@@ -93,8 +94,11 @@ class Deliveries:
         system, name, place = self.system, batch.id_of(0), (self.rules.describe(), batch.partition)
         now: float = system.loop.time()
         until = now
-        if 0 < batch.attempts < self.rules.max_attempts and place in system.topics.last_attempts:
-            last, attempts, began = system.topics.last_attempts[place]
+        if (
+            0 < batch.attempts < self.rules.max_attempts
+            and place in self._subscriptions.last_attempts
+        ):
+            last, attempts, began = self._subscriptions.last_attempts[place]
             schedule = PAUSE if self.rules.pause.needs_input else self.rules.pause  # no error here
             chance = system.world.random.random() if schedule.needs_chance else 0.0
             delays = schedule.delays(batch.attempts, chance=chance)[
@@ -102,7 +106,7 @@ class Deliveries:
             ]
             is_pausing = began > now + 0.001  # a timer may fire early by the clock's resolution
             until = began if is_pausing else max(now, began + sum(delays))
-        system.topics.last_attempts[place] = name, batch.attempts, until
+        self._subscriptions.last_attempts[place] = name, batch.attempts, until
         return until - now
 
     async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:
@@ -124,7 +128,7 @@ class Deliveries:
         if type(message) is not Encoded:
             return (message,)
         try:
-            return (self.system.topics.decode(self._topic, message),)
+            return (self._subscriptions.decode(self._topic, message),)
         except Undecodable as error:
             if self.rules.undecodable != "skip":
                 why = "its entry at the server is malformed" if message is MALFORMED else error
@@ -155,7 +159,7 @@ class Deliveries:
         if type(received) is Resent and received.group != self.rules.group:
             return
         system = self.system
-        system.dead_letter(system.topics.readable(self._topic, message), target, reason, lost)
+        system.dead_letter(self._subscriptions.readable(self._topic, message), target, reason, lost)
         if self.stores:
             output = self._member.dead_letter(batch, number, one_line(reason, 2000))
             self._letters.setdefault((id(batch), number), (batch, output))

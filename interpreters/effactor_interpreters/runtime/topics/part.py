@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, final
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type
+from effactor._quoting import quoted
+from effactor.programs._operation import remote_address
 from effactor.topics._broker import Broker
+from effactor.topics._topic import subscription_of
 from effactor_interpreters.runtime.parts import Part, Reading
 from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 if TYPE_CHECKING:
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
 
 _LAG: Final = "effactor.group.lag"
@@ -61,6 +67,55 @@ class Topics(Part):
     async def start(self) -> None:
         if self._given_broker is not None:
             await self.connect().broker.start()
+
+    @override
+    def configure(self, cell: Cell) -> None:
+        """Subscribe a new actor to the topics that its class names."""
+        if not cell.behavior.subscribes:
+            return
+        subscriber = cell.declares_for
+        if subscriber is None:
+            return
+        chosen: Any = cell.actor.subscriptions()  # whatever its annotation says
+        if not isinstance(chosen, Iterable):
+            kind = type(cell.actor).__name__
+            raise TypeError(
+                f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
+            )
+        self.subscribe_all(subscriber, [*cell.behavior.topics, *chosen])
+
+    def subscribe_all(self, cell: Cell, topics: list[Any]) -> None:
+        """Subscribe an actor to topics and subscriptions."""
+        for wanted in topics:
+            topics_of(self._system).subscribe(subscription_of("subscriptions", wanted), cell)
+
+    @override
+    def resolve(self, ref: ActorRef[Any]) -> Cell | None:
+        """Return the actor of an address such as `redis://host/shop/till`, or its proxy."""
+        if ref.path.startswith("/"):
+            return None
+        return self._own_actor(ref.path) or self.proxy(ref.path)
+
+    def proxy(self, address: str) -> Cell:
+        """Return a cell that sends messages through the broker to an address."""
+        return topics_of(self._system).remote_for(address).cell(self._system, address)
+
+    async def look_up(self, address: str) -> ActorRef[Any]:
+        """Find a running actor by its address; ask its process if that is another one."""
+        cell = self._own_actor(address)
+        if cell is not None:
+            return cell.ref
+        return await topics_of(self._system).remote_for(address).lookup(self._system, address)
+
+    def _own_actor(self, path: str) -> Cell | None:
+        """Find an actor of this system by the address that it has for other processes."""
+        address = remote_address(path)
+        if address is None or address.system != self._system.name:
+            return None
+        remote = topics_of(self._system).remote
+        if remote is not None and not remote.is_at(address.server):
+            return None
+        return self._system.cells.get(address.path)
 
     @override
     def closing(self) -> None:

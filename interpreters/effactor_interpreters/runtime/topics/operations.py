@@ -1,0 +1,69 @@
+"""What the operations of programs on topics do: publish, subscribe, list the subscribers."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from effactor.streams._join import Late
+from effactor.topics._operations import Publish, Subscribe, Subscribers
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.dispatch.suspension import await_in_task
+from effactor_interpreters.runtime.messages import dead_letters
+from effactor_interpreters.runtime.topics.part import topics_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._ref import ActorRef
+    from effactor_interpreters.fibers.fiber import Fiber
+
+
+def _publish(operation: Publish, fiber: Fiber) -> Any:
+    """Publish a message; if the broker needs time, its end resumes the fiber."""
+    system = fiber.owner.system
+    sender = fiber.owner.front if isinstance(fiber.owner, Cell) else None
+    topic = topics_of(system).with_system_codec(operation.topic)
+    waits = topics_of(system).broker.publish(topic, operation.message, operation.key, sender)
+    return None if waits is None else await_in_task(fiber, waits, operation)
+
+
+def _subscribers(operation: Subscribers, fiber: Fiber) -> tuple[ActorRef[Any], ...]:
+    """List the actors that have subscribed."""
+    found = topics_of(fiber.owner.system).route(operation.topic.name)
+    return tuple(each.ref for each in found if isinstance(each, Cell))
+
+
+def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
+    """Let an actor receive messages of topics, or no longer."""
+    owner, system, ref = fiber.owner, fiber.owner.system, operation.ref
+    if ref is not None:
+        cell = system.receiver(ref)
+    elif isinstance(owner, Cell):
+        cell = owner.front
+    else:
+        verb = "free_unsubscribe" if operation.ends else "free_subscribe"
+        raise RuntimeError(
+            f"{verb}: this program does not run in an actor's handler; name the actor, as in "
+            f"{verb}(topic, ref)"
+        )
+    if operation.ends:
+        if cell is not None:
+            topics_of(system).unsubscribe(operation.subscription, cell)
+    elif cell is None:
+        raise system.nobody(cast("ActorRef[Any]", ref), operation.subscription)
+    else:
+        topics_of(system).subscribe(operation.subscription, cell)
+
+
+def _late(operation: Late, fiber: Fiber) -> None:
+    """Make a dead letter of an item that came too late for a join."""
+    system = fiber.owner.system
+    system.dead_letter(operation.item, "join", operation.describe(), dead_letters.LATE)
+
+
+TOPICS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    Publish: _publish,
+    Subscribers: _subscribers,
+    Subscribe: _subscribe,
+    Late: _late,
+}
