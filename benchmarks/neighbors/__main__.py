@@ -1,0 +1,51 @@
+"""Write the costs with many neighbors as a table: `python -m benchmarks.neighbors`."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import gc
+from pathlib import Path
+
+from benchmarks.measuring import FULL, MICRO, QUICK
+from benchmarks.neighbors import TABLES
+from benchmarks.neighbors.scenes import FEW, MANY, Cost, measure
+
+DOCS_TABLE = Path(__file__).parents[2] / "docs/production/neighbors.csv"
+
+
+def main() -> None:
+    """Measure the operations, and print a line of CSV for each."""
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.neighbors", description=__doc__)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--only", default="", help="a part of the names of the rows' functions")
+    choice.add_argument("--write", action="store_true", help="replace the table in the docs")
+    parser.add_argument("--quick", action="store_true", help="take shorter samples")
+    options = parser.parse_args()
+    effort = QUICK if options.quick else FULL
+    # Else each collection spends longer on the imported modules than on the measured objects.
+    gc.collect()
+    gc.freeze()
+    lines = [f'operation,neighbors,µs with {FEW},"µs with {MANY:,}",ratio']
+    print(lines[0])
+    for table in TABLES:
+        for operation in table.operations:
+            if options.only in operation.prepare.__name__:
+                line = _line(asyncio.run(measure(operation, effort)))
+                print(line, flush=True)
+                lines.append(line)
+    if options.write:
+        DOCS_TABLE.write_text("\n".join(lines) + "\n", "utf-8")
+
+
+def _line(cost: Cost) -> str:
+    operation = cost.operation
+    ratio = f"{cost.ratio:.1f}"
+    if operation.reason:
+        ratio = f"{ratio}: {operation.reason}"
+    times = f"{cost.with_few * MICRO:.1f},{cost.with_many * MICRO:.1f}"
+    return f'"{operation.name}","{operation.neighbors}",{times},"{ratio}"'
+
+
+if __name__ == "__main__":
+    main()
