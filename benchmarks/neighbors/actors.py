@@ -1,4 +1,4 @@
-"""The lives of actors: spawning, stopping, supervision, watching, timers, events, virtual actors."""
+"""Actors: spawning, stopping, supervision, watching, timers, events and virtual actors."""
 
 from __future__ import annotations
 
@@ -164,7 +164,7 @@ async def save_and_load_all(scene: Scene) -> Step:
     return step
 
 
-@table.row("`load_state` of one actor", "actors")
+@table.row("`load_state` of one actor", "actors", reason="it sorts by the order of all spawns")
 async def load_one_state(scene: Scene) -> Step:
     await scene.spawn_many()
     ref = await scene.system.spawn(Saving)
@@ -178,6 +178,24 @@ async def shut_down(scene: Scene) -> Step:
         for ref in await other.spawn_many():
             ref.tell_nowait(0)
         await other.system.shutdown()
+
+    return step
+
+
+@table.row("messages that are passed on during `shutdown`", "actors", for_each=True)
+async def pass_on_during_a_shutdown(scene: Scene) -> Step:
+    async def step() -> None:
+        other = Scene(scene.size, None)
+        refs = await other.spawn_many()
+
+        async def pass_on(_context: ActorContext) -> None:
+            for _ in range(5):
+                await asyncio.sleep(0)
+            if refs:
+                refs.pop().tell_nowait(Inside(pass_on))
+
+        refs.pop().tell_nowait(Inside(pass_on))
+        await other.system.shutdown(timeout=None)
 
     return step
 
@@ -357,6 +375,27 @@ async def open_a_stream(scene: Scene) -> Step:
 
     await asker.ask(Inside(open_all))
     return lambda: asker.ask(Inside(replace_the_newest))
+
+
+@table.row("an item of `ask_stream`", "tasks that read it")
+async def share_a_stream(scene: Scene) -> Step:
+    counter = await scene.system.spawn(Puppet)
+    permits = asyncio.Semaphore(0)
+    stream = counter.ask_stream(Count(permits.acquire))
+    items: asyncio.Queue[int] = asyncio.Queue()
+
+    async def read() -> None:
+        async for item in stream:
+            items.put_nowait(item)
+
+    for _ in range(scene.size):
+        scene.start(read())
+
+    async def step() -> None:
+        permits.release()
+        await items.get()
+
+    return step
 
 
 @table.row("`events.subscribe`, `cancel`", "listeners")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any
 
 from benchmarks.neighbors.scenes import HOUR, Hold, Inside, Puppet, Scene, Step, Table
@@ -74,9 +75,10 @@ async def cancel_an_ask(scene: Scene, ref: ActorRef[Any], message: object = 0) -
     return step
 
 
-async def occupy(scene: Scene, ref: ActorRef[Any], handlers: int) -> None:
-    for _ in range(handlers):
-        ref.tell_nowait(scene.hold)
+async def occupy(scene: Scene, ref: ActorRef[Any], hold: Hold) -> None:
+    """Keep a handler busy for each neighbor."""
+    for _ in range(scene.size):
+        ref.tell_nowait(hold)
     # An actor starts a limited number of handlers in each turn.
     while scene.system.waiting_messages()[ref.path]:
         await scene.settle()
@@ -198,7 +200,7 @@ async def ask_with_a_token(scene: Scene) -> Step:
     return lambda: ref.ask(0, options=options)
 
 
-@table.row("`ask` along a chain of actors", "actors in the chain", for_each=True)
+@table.row("`ask` along a chain of actors", "actors in the chain", for_each=True, reason="only the first 100 asks skip the mailbox")
 async def ask_along_a_chain(scene: Scene) -> Step:
     refs = await scene.spawn_many()
 
@@ -208,6 +210,31 @@ async def ask_along_a_chain(scene: Scene) -> Step:
         return refs[position].ask(Inside(lambda _: ask_from(position + 1)))
 
     return lambda: refs[0].ask(Inside(lambda _: ask_from(1)))
+
+
+@table.row(
+    "an actor's `ask` of the head of a waiting chain",
+    "actors in the chain",
+    reason="the search for a deadlock follows the chain",
+)
+async def ask_a_waiting_chain(scene: Scene) -> Step:
+    refs = await scene.spawn_many()
+    refs[0].tell_nowait(scene.hold)
+
+    def ask(ref: ActorRef[Any]) -> Inside:
+        return Inside(lambda _: ref.ask(0))
+
+    for earlier, later in pairwise(refs):
+        later.tell_nowait(ask(earlier))
+
+    async def step() -> None:
+        asker = await scene.system.spawn(Puppet)
+        asker.tell_nowait(ask(refs[-1]))
+        await asyncio.sleep(0)
+        await asker.stop("now")
+        await asker.join()
+
+    return step
 
 
 @table.row("`stash`, `unstash_all`", "stashed messages", for_each=True)
@@ -248,14 +275,14 @@ async def ask_an_idle_pool(scene: Scene) -> Step:
 @table.row("`ask` of a pool", "busy workers")
 async def ask_a_busy_pool(scene: Scene) -> Step:
     ref = await scene.system.spawn(pool(Puppet, scene.size + 1))
-    await occupy(scene, ref, scene.size)
+    await occupy(scene, ref, scene.hold)
     return lambda: ref.ask(0)
 
 
 @table.row("an actor's `ask` of a pool without a free worker", "busy workers")
 async def ask_a_full_pool_from_an_actor(scene: Scene) -> Step:
     ref = await scene.system.spawn(pool(Puppet, scene.size + 1))
-    await occupy(scene, ref, scene.size)
+    await occupy(scene, ref, scene.hold)
     asker = await scene.system.spawn(Puppet)
 
     async def ask_behind_another(_context: ActorContext) -> None:
@@ -270,13 +297,24 @@ async def stop_a_busy_pool(scene: Scene) -> Step:
     async def step() -> None:
         ref = await scene.system.spawn(pool(Puppet, scene.size))
         hold = Hold(asyncio.Event())
-        for _ in range(scene.size):
-            ref.tell_nowait(hold)
+        await occupy(scene, ref, hold)
         await ref.stop()
-        while ref.is_alive:
-            await asyncio.sleep(0)
+        await scene.settle()
         hold.event.set()
         await ref.join()
+
+    return step
+
+
+@table.row("`tell` to a pool during `shutdown`", "workers", for_each=True)
+async def tell_a_pool_during_a_shutdown(scene: Scene) -> Step:
+    async def step() -> None:
+        other = Scene(scene.size, None)
+        ref = await other.system.spawn(pool(Puppet, scene.size))
+        sender = await other.system.spawn(Puppet)
+        for _ in range(scene.size):
+            sender.tell_nowait(Inside(lambda _: ref.tell(0)))
+        await other.system.shutdown(timeout=None)
 
     return step
 
@@ -284,7 +322,7 @@ async def stop_a_busy_pool(scene: Scene) -> Step:
 @table.row("`ask`", "idle handlers")
 async def ask_after_a_burst(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet, concurrency=scene.size)
-    await occupy(scene, ref, scene.size)
+    await occupy(scene, ref, scene.hold)
     scene.hold.event.set()
     return lambda: ref.ask(0)
 
@@ -292,14 +330,18 @@ async def ask_after_a_burst(scene: Scene) -> Step:
 @table.row("`ask`", "running handlers")
 async def ask_among_running_handlers(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet, concurrency=scene.size + 1)
-    await occupy(scene, ref, scene.size)
+    await occupy(scene, ref, scene.hold)
     return lambda: ref.ask(0)
 
 
-@table.row("`tell` while a restart waits", "running handlers and messages")
+@table.row(
+    "`tell` while a restart waits",
+    "running handlers and messages",
+    reason="it looks for messages that the handlers wait for",
+)
 async def tell_before_a_restart(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet, concurrency=scene.size + 1)
-    await occupy(scene, ref, scene.size)
+    await occupy(scene, ref, scene.hold)
     ref.tell_nowait(Inside(lambda _: 1 / 0))
     await scene.settle()
     for number in range(scene.size):

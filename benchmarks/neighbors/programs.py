@@ -33,7 +33,8 @@ from effactor.programs import (
     never,
     schedule_once,
 )
-from effactor.streams import stream_of
+from effactor.streams import received, stream_of
+from effactor.topics import Subscription, free_publish, topic
 
 table = Table()
 AnyProgram: TypeAlias = Program[Any, Any]
@@ -176,9 +177,7 @@ async def get_among_putters(scene: Scene) -> Step:
     return running(scene, queue.get().then(YIELD))
 
 
-@table.row("`Queue.put`, interrupted as it gets room", "items")
-async def interrupt_a_put(scene: Scene) -> Step:
-    queue = Queue[int](scene.size)
+async def interrupt_a_put_into(scene: Scene, queue: Queue[int]) -> Step:
     await scene.system.run_free(traverse(range(scene.size), queue.put))
 
     @program
@@ -190,6 +189,16 @@ async def interrupt_a_put(scene: Scene) -> Step:
         yield from queue.put(0)
 
     return running(scene, interrupt())
+
+
+@table.row("`Queue.put`, interrupted as it gets room", "items")
+async def interrupt_a_put(scene: Scene) -> Step:
+    return await interrupt_a_put_into(scene, Queue[int](scene.size))
+
+
+@table.row("the same by priority", "items", reason="the item is taken out of a heap")
+async def interrupt_a_put_by_priority(scene: Scene) -> Step:
+    return await interrupt_a_put_into(scene, Queue[int](scene.size, "priority"))
 
 
 @table.row("`Queue.get`, interrupted", "waiters")
@@ -233,6 +242,17 @@ async def signal_among_signals(scene: Scene) -> Step:
 async def merge_streams(scene: Scene) -> Step:
     streams = [stream_of([0])] * scene.size
     return running(scene, stream_of([0]).merge(*streams).to_list())
+
+
+@table.row(
+    "an item of `Stream.merge`", "consumer groups", reason="each source is told what was handled"
+)
+async def merge_groups(scene: Scene) -> Step:
+    topics = [topic(f"room.{number}", int) for number in range(scene.size)]
+    first, *others = [received(Subscription(each, group="readers")) for each in topics]
+    handled = Queue[int]()
+    scene.start(scene.system.run_free(first.merge(*others).to(handled)))
+    return running(scene, free_publish(topics[0], 0).then(handled.get()))
 
 
 @table.row("an item of `Stream.traverse`", "running programs")

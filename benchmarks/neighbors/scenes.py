@@ -50,6 +50,8 @@ class Hold:
 class Count:
     """Asks for a stream of numbers without an end."""
 
+    before_each: Callable[[], Awaitable[object]] | None = None
+
 
 class Puppet(Actor[Any]):
     """Does what its messages say."""
@@ -67,8 +69,10 @@ class Puppet(Actor[Any]):
         await message.event.wait()
 
     @handler
-    async def count(self, _message: Count) -> AsyncIterator[int]:
+    async def count(self, message: Count) -> AsyncIterator[int]:
         while True:
+            if message.before_each is not None:
+                await message.before_each()
             yield 1
 
     @handler
@@ -198,6 +202,7 @@ async def _seconds(operation: Operation, size: int, effort: Effort) -> float:
     try:
         step = await operation.prepare(scene)
         await scene.settle()
+        await step()  # the first one may do less than the others, or more
         # Other processes can only make a sample longer, so the shortest one counts.
         seconds = min([await _sample(step, effort) for _ in range(_SAMPLES)])
     finally:

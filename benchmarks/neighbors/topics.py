@@ -122,7 +122,7 @@ async def subscribe_and_publish_among_prefixes(scene: Scene) -> Step:
     return await subscribe_and_publish(scene)
 
 
-@table.row("the same", "subscriptions by a function")
+@table.row("the same", "subscriptions by a function", reason="each function must be called")
 async def subscribe_and_publish_among_functions(scene: Scene) -> Step:
     for _ in range(scene.size):
         await subscriber(scene, Subscription(str.isdigit))
@@ -160,7 +160,7 @@ async def publish_to_a_group_among_topics(scene: Scene) -> Step:
     return publish_and_read(scene, Subscription(NEWS, group="readers"), NEWS)
 
 
-@table.row("the same", "partitions")
+@table.row("the same", "partitions", reason="a member compares the leases of all partitions")
 async def publish_to_a_group_among_partitions(scene: Scene) -> Step:
     news = topic("news", int, partitions=scene.size)
     return publish_and_read(scene, Subscription(news, group="readers"), news)

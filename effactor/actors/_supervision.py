@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Reversible
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, ClassVar, Final, Literal, cast, final
@@ -192,8 +192,14 @@ class RestForOneStrategy(SupervisorStrategy):
 
     @override
     def affected(self, failed: str, children: Iterable[str]) -> Iterable[str]:
-        names = list(children)
-        return names[names.index(failed) :]
+        names = children if isinstance(children, Reversible) else list(children)
+        # The search begins at the end, so that it does not visit the unaffected children.
+        affected: list[str] = []
+        for name in reversed(names):
+            affected.append(name)
+            if name == failed:
+                return affected[::-1]
+        raise ValueError(f"affected: failed must be one of the children, got {quoted(failed)}")
 
 
 def _look_up(table: Table, error: BaseException) -> Directive:

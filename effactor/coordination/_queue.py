@@ -7,11 +7,11 @@ the queue is full.
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import bisect_left, insort
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
-from operator import not_
+from operator import attrgetter, not_
 from typing import Any, ClassVar, Generic, Literal, NamedTuple, final
 
 from typing_extensions import override
@@ -108,11 +108,17 @@ class QueueRules(Generic[W]):
 
     def revoke(self, entry: QueueEntry) -> bool:
         """Remove an item, because its `put` was interrupted while it waited."""
-        if entry not in self.items:
-            return False
-        self.items.remove(entry)
         if isinstance(self.items, list):
+            if entry not in self.items:
+                return False
+            self.items.remove(entry)
             heapify(self.items)
+            return True
+        # Without priorities, the entries are sorted by their serial numbers.
+        position = bisect_left(self.items, entry.serial, key=attrgetter("serial"))
+        if position == len(self.items) or self.items[position].serial != entry.serial:
+            return False
+        del self.items[position]
         return True
 
     def lines(self) -> tuple[OrderedDict[W, Any], ...]:

@@ -122,7 +122,8 @@ class ConsumerGroup(Generic[M]):
                 continue
             until = now + self.members[member]
             if ahead and partition.is_busy and partition.holder == member:
-                first = partition.taken
+                # `next` is further on if the partition has lost messages that nobody had taken.
+                first = max(partition.taken, partition.next)
                 end = min(ends[number], first + MAX_BATCH_SIZE)
                 if first < end:
                     partition.take_up_to(end, until)
@@ -194,6 +195,17 @@ class ConsumerGroup(Generic[M]):
     def is_busy(self) -> bool:
         """Whether some member has messages."""
         return any(partition.is_busy for partition in self._partitions)
+
+    def holders(self) -> list[M]:
+        """List the holder of each partition that has one."""
+        return [partition.holder for partition in self._partitions if partition.holder is not None]
+
+    def has_free_messages(self, ends: Sequence[int], now: float) -> bool:
+        """Return whether a member without partitions could take a message now."""
+        return any(
+            partition.next < end and partition.is_free(now)
+            for partition, end in zip(self._partitions, ends, strict=True)
+        )
 
     def skip_to(self, number: int, offset: int) -> None:
         """Learn that a partition has lost its messages before *offset*."""

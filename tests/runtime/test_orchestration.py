@@ -169,7 +169,7 @@ def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
         for n in range(20):
             with pytest.raises(ValueError, match="boom"):
                 await self.context.ask(Worker, fail(n))
-        assert cold_state.joiners == joiners
+        assert list(cold_state.joiners) == joiners
         return cold_state.restarts or cold_state.restarts_of_children
 
     assert run(world, body) is None

@@ -948,7 +948,7 @@ def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
                 else:
                     yield from replies.close()
                 kept[:] = [
-                    run.fiber.scope.finalizers if run.fiber.scope is not None else []
+                    list(run.fiber.scope.finalizers) if run.fiber.scope is not None else []
                     for run in system_of(system).runs
                 ]
 

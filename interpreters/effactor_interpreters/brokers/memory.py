@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections import deque
+from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -34,6 +34,11 @@ from effactor.topics._broker import (
 from effactor.topics._consumer_group import Assigned, ConsumerGroup
 from effactor.topics._topic import Key, Subscription, Topic
 from effactor_interpreters.fibers.context_propagation import Carried, using
+
+_WOKEN_AT_ONCE: Final = 16
+"""How many of a group's waiting members look for a message, besides those with a partition."""
+
+_SOON: Final = 0.001  # seconds
 
 
 class _CarriedMessage(tuple[Any, Any]):  # noqa: SLOT001 - a tuple can have no slots
@@ -210,19 +215,27 @@ class MemoryBroker(Broker):
     @override
     async def groups(self, topic: str | None = None) -> list[Group]:
         """List the consumer groups of a topic, or of all."""
+        topics = list(self._logs) if topic is None else [topic]
         return sorted(
-            Group(of, name, len(group.rules.members), group.rules.behind(ends), 0.0, ends)
-            for of, log in self._logs.items()
-            for ends in [tuple(log.ends())]
-            for name, group in log.groups.items()
-            if topic in {None, of}
+            self._logs[each].describe(each, name)
+            for each in topics
+            if each in self._logs
+            for name in self._logs[each].groups
         )
+
+    @override
+    async def group(self, topic: str, name: str) -> Group | None:
+        """Describe one consumer group, or return None if there is none of this name."""
+        log = self._logs.get(topic)
+        if log is None or name not in log.groups:
+            return None
+        return log.describe(topic, name)
 
     @override
     async def remove_group(self, topic: str, group: str) -> None:
         """Remove a consumer group, and delete the messages that only it needed."""
-        found = (each.members for each in await self.groups(topic) if each.name == group)
-        check_removed(topic, group, next(found, None))
+        found = await self.group(topic, group)
+        check_removed(topic, group, None if found is None else found.members)
         self._logs[topic].end(group)
 
     @override
@@ -269,12 +282,31 @@ class MemoryBroker(Broker):
 class _PartitionLog:
     """The messages of one partition that some group has not acknowledged."""
 
-    __slots__ = ("first", "messages", "senders")
+    __slots__ = ("first", "groups_at", "messages", "senders")
 
     def __init__(self) -> None:
         self.first: int = 0  # offset of the first one that is kept
         self.messages: deque[tuple[Any, Key | None]] = deque()
-        self.senders: dict[asyncio.Future[None], Callable[[], None]] = {}  # that wait for room
+        # How many groups have each offset as the first one that they have not acknowledged.
+        self.groups_at: Counter[int] = Counter()
+        # Those that wait for room. Taking the first entry of a plain dict again and again is slow.
+        self.senders: OrderedDict[asyncio.Future[None], Callable[[], None]] = OrderedDict()
+
+    def add_group(self, offset: int) -> None:
+        """Keep the messages from *offset* on for one more group."""
+        self.groups_at[offset] += 1
+
+    def remove_group(self, offset: int) -> None:
+        """Undo `add_group`."""
+        self.groups_at[offset] -= 1
+        if not self.groups_at[offset]:
+            del self.groups_at[offset]
+
+    def move_group(self, old_offset: int, new_offset: int) -> None:
+        """Learn that a group no longer needs the messages before *new_offset*."""
+        if new_offset != old_offset:
+            self.remove_group(old_offset)
+            self.add_group(new_offset)
 
     @property
     def end(self) -> int:
@@ -297,6 +329,12 @@ class _TopicLog:
         """List the offset of the next message in each partition."""
         return [kept.end for kept in self.partitions]
 
+    def describe(self, topic: str, name: str) -> Group:
+        """Describe the group of this name."""
+        rules = self.groups[name].rules
+        ends = tuple(self.ends())
+        return Group(topic, name, len(rules.members), rules.behind(ends), 0.0, ends)
+
     def check(self, topic: Topic[Any]) -> None:
         """Refuse a topic with another number of partitions."""
         if len(self.partitions) != topic.partitions and not topic.external:
@@ -317,7 +355,9 @@ class _TopicLog:
         kept = self.partitions[number]
         kept.first += 1
         for group in self.groups.values():
+            before = group.rules.acknowledged(number)
             group.rules.skip_to(number, kept.first)
+            kept.move_group(before, group.rules.acknowledged(number))
         return kept.messages.popleft()[0]
 
     def warn(self, name: str, number: int) -> None:
@@ -347,6 +387,8 @@ class _TopicLog:
         """Keep nothing more for a group."""
         if (ended := self.groups.pop(group, None)) is not None:
             self.lasting -= not ended.is_temporary
+            for number, kept in enumerate(self.partitions):
+                kept.remove_group(ended.rules.acknowledged(number))
         for number in range(len(self.partitions)):
             self.forget(number)
 
@@ -360,13 +402,11 @@ class _TopicLog:
             is_read = any(it.began[number] <= kept.first for it in self.groups.values())
             if len(messages) < self._capacity or not (is_read and (needs_room or kept.senders)):
                 return
-        acknowledged = [group.rules.acknowledged(number) for group in self.groups.values()]
-        needed = min(acknowledged, default=kept.end)
-        for _ in range(needed - kept.first):
+        while messages and kept.first not in kept.groups_at:
             messages.popleft()
-        kept.first = needed
+            kept.first += 1
         while kept.senders and len(messages) < self._capacity:
-            accept = kept.senders.pop(room := next(iter(kept.senders)))
+            room, accept = kept.senders.popitem(last=False)
             if not room.done():
                 accept()
                 room.set_result(None)
@@ -383,22 +423,54 @@ class _MemoryGroup:
         log.awaits_agent &= not is_agent
         self.began: Final = [it.first if is_agent else it.end for it in log.partitions]
         self.rules: Final = ConsumerGroup[GroupMember](self.began)
-        self.waiting: dict[GroupMember, None] = {}  # members that have found no message
-        self._timer: asyncio.TimerHandle | None = None
+        for kept, offset in zip(log.partitions, self.began, strict=True):
+            kept.add_group(offset)
+        # The members that have found no message, those that have waited longest first.
+        self.waiting: OrderedDict[GroupMember, None] = OrderedDict()
+        self._loop: asyncio.AbstractEventLoop  # of the members that wait
+        self._timer: asyncio.TimerHandle | None = None  # for the end of a lease
+        self._follow_up: asyncio.TimerHandle | None = None  # for members that `wake` has left out
 
     def wake(self) -> None:
-        """Let the members that wait look again."""
-        waiting, self.waiting = self.waiting, {}
-        for member in waiting:
+        """Let members that wait look again.
+
+        Only one member gets a message, so a large group wakes only its first few members and
+        those that hold a partition. A member that is woken need not look, for example if its loop
+        was canceled. So the group itself looks soon whether it must wake more.
+        """
+        woken = list(islice(self.waiting, _WOKEN_AT_ONCE))
+        if len(woken) < len(self.waiting):
+            holders = [member for member in self.rules.holders() if member in self.waiting]
+            woken = list(dict.fromkeys([*woken, *holders]))
+            if self._follow_up is None:
+                self._follow_up = self._loop.call_later(_SOON, self._look_for_the_others)
+        for member in woken:
+            del self.waiting[member]
+        for member in woken:
             member.wake()
+
+    def _look_for_the_others(self) -> None:
+        self._follow_up = None
+        ends = self.log.ends()
+        now = self._loop.time()
+        if self.rules.has_free_messages(ends, now):
+            self.wake()
+        elif self.waiting:
+            self._set_timer(ends, now)
 
     def wait(self, member: GroupMember, ends: list[int], now: float) -> None:
         """Wake a member when there may be a message for it."""
         self.waiting[member] = None
-        if self._timer is None and (change := self.rules.next_change(ends, now)) is not None:
+        self._loop = asyncio.get_running_loop()
+        self._set_timer(ends, now)
+
+    def _set_timer(self, ends: list[int], now: float) -> None:
+        if self._timer is not None:
+            return
+        change = self.rules.next_change(ends, now)
+        if change is not None:
             # A little later, because a timer may fire early by the clock's resolution.
-            delay = change - now + 0.001
-            self._timer = asyncio.get_running_loop().call_later(delay, self._time_is_over)
+            self._timer = self._loop.call_later(change - now + _SOON, self._time_is_over)
 
     def _time_is_over(self) -> None:
         self._timer = None
@@ -409,6 +481,9 @@ class _MemoryGroup:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
+        if self._follow_up is not None:
+            self._follow_up.cancel()
+            self._follow_up = None
 
 
 @final
@@ -433,7 +508,8 @@ class GroupMember:
             return None
         kept = log.partitions[found.partition]
         begin, end = found.first - kept.first, found.end - kept.first
-        messages = list(islice(kept.messages, begin, end))
+        # By index: `islice` would step through all that slower groups have not acknowledged.
+        messages = [kept.messages[index] for index in range(begin, end)]
         return Batch(
             self._topic, found.partition, found.first, messages, found.attempts, found.lease
         )
@@ -451,7 +527,10 @@ class GroupMember:
         end = first + len(batch.messages)
         assigned = Assigned(batch.partition, first, end, batch.attempts, batch.lease)
         now = asyncio.get_running_loop().time()
+        before = group.rules.acknowledged(batch.partition)
         may_continue = group.rules.acknowledge(self, assigned, first + handled, now)
+        kept = group.log.partitions[batch.partition]
+        kept.move_group(before, group.rules.acknowledged(batch.partition))
         group.log.forget(batch.partition)
         if group.waiting and not may_continue:
             group.wake()

@@ -235,7 +235,7 @@ _SHOWN: Final = 3
 
 
 def _finalize(node: Finalize[Any], fiber: Fiber) -> Any:
-    fiber.its_scope().finalizers.append(AmongHandlers(node.finalizer, fiber.effects, fiber.table))
+    fiber.its_scope().add_finalizer(AmongHandlers(node.finalizer, fiber.effects, fiber.table))
     return node.value
 
 

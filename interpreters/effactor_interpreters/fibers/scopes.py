@@ -8,6 +8,7 @@ run, last registered first.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
@@ -17,6 +18,8 @@ from effactor.programs._program import Composite, Program, Pure
 from effactor.programs._resources import Ensure
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.fork_and_join import Forked
 
@@ -30,8 +33,15 @@ class Scope:
         self.outer: Scope | None = outer  # that a `scoped` program has around it
         self.outer_spawn_scope: Scope | None = outer_spawn_scope  # the next `scoped` further out
         self.members: dict[Forked, None] = {}  # forks that run, or whose result was not read yet
-        self.finalizers: list[Program[Any, Any, Any]] = []  # in order of registration
+        # In order of registration. Each has a key of its own, so that it can be removed at once.
+        self.finalizers: dict[object, Program[Any, Any, Any]] = {}
         self.is_over: bool = False  # whether its forks have ended, and their results are not needed
+
+    def add_finalizer(self, finalizer: Program[Any, Any, Any]) -> Callable[[], object]:
+        """Register a finalizer, and return a function that removes it."""
+        key = object()
+        self.finalizers[key] = finalizer
+        return partial(self.finalizers.pop, key, None)
 
     def closing(self) -> Program[Any, Any, Any]:
         """Make the program that ends it, to be run masked by the scope's own fiber.
@@ -46,14 +56,14 @@ class Scope:
     def finalizing(self) -> Program[Any, Any, Any]:
         """Make the program that runs the finalisers, last registered first."""
         made: Program[Any, Any, Any] = Pure(None)
-        for finalizer in reversed(self.finalizers):
+        for finalizer in reversed(self.finalizers.values()):
             made = Ensure(made, finalizer)
-        self.finalizers = []
+        self.finalizers = {}
         return made
 
     def cut_off(self) -> list[Fiber]:
         """Forget what runs and what is open, and return the fibers that end with it."""
-        members, self.members, self.finalizers = self.members, {}, []
+        members, self.members, self.finalizers = self.members, {}, {}
         return [member.fiber for member in members]
 
 

@@ -32,7 +32,7 @@ from effactor_interpreters.runtime.messages.system_messages import (
 from effactor_interpreters.runtime.scheduling.states import instance_of
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
+    from collections.abc import Generator, Iterable, Iterator
 
     from effactor.actors._supervision import SupervisorStrategy
     from effactor_interpreters.runtime.actors.cell import Cell
@@ -267,9 +267,8 @@ def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
     if parent is not None:
         prefix, children = parent.ref.path, parent.children
     else:
-        # Lazily: most strategies concern one actor only, and a system may be large.
-        roots = (c for c in cells.values() if c.parent is None and not _is_alone(c))
-        prefix, children = "", (c.ref.name for c in roots)
+        prefix = ""
+        children = _TopLevelNames(cells)
     # A list: a generator, or a view of the children, must not change under the loop.
     names = list(strategy.affected(own, children))
     unknown = [name for name in names if f"{prefix}/{name}" not in cells]
@@ -278,6 +277,26 @@ def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
             f"{strategy!r}: affected must return names of children, got {quoted(unknown[0])}"
         )
     return [cells[f"{prefix}/{name}"] for name in names if name != own]
+
+
+class _TopLevelNames:
+    """The names of the top-level actors that are siblings, in the order of their start.
+
+    It is lazy, because most strategies concern few actors, and a system may be large.
+    """
+
+    def __init__(self, cells: dict[str, Cell]) -> None:
+        self._cells = cells
+
+    def __iter__(self) -> Iterator[str]:
+        return self._names(self._cells.values())
+
+    def __reversed__(self) -> Iterator[str]:
+        return self._names(reversed(self._cells.values()))
+
+    @staticmethod
+    def _names(cells: Iterable[Cell]) -> Iterator[str]:
+        return (cell.ref.name for cell in cells if cell.parent is None and not _is_alone(cell))
 
 
 def _is_alone(cell: Cell) -> bool:

@@ -136,15 +136,20 @@ def asker_left(cell: Cell) -> None:
     """
     cell = cell.front
     configuration = cell.configuration
-    if configuration is not None and configuration.host is not None:
-        cell = configuration.host.forget_withdrawn()
+    activation = None if configuration is None else configuration.host
+    if activation is not None:
+        cell = activation.cell  # the ask may have been sent to an earlier incarnation
     cold_state = cell.cold_state
     cold_state.withdrawn += 1
     mailbox: Any = cell.mailbox
     waiting = len(cold_state.stashed) + (0 if mailbox is None else len(mailbox))
+    if activation is not None:
+        waiting += activation.pending_count
     if cold_state.withdrawn * _SHARE < waiting:
         return
     cold_state.withdrawn = 0
+    if activation is not None:
+        activation.forget_withdrawn()
     cold_state.stashed = [item for item in cold_state.stashed if _is_wanted(item)]
     if type(mailbox) is deque:
         _forget(mailbox)  # pyright: ignore[reportUnknownArgumentType]

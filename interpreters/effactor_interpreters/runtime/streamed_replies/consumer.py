@@ -360,17 +360,9 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     envelope = MessageEnvelope(cell, message, "ask", owner, operation.options, limit)
     stream = Stream(envelope, timeout, operation.credits)
     replies: Replies[Any, Any] = Replies(ref, message, stream)
-    finalizers, close = fiber.its_scope().finalizers, CloseReplies(replies)
-    finalizers.append(close)
-
-    def ended() -> None:
-        # A program that goes on for ever may open any number of streams.
-        for index, finalizer in enumerate(finalizers):
-            if finalizer is close:
-                del finalizers[index]
-                break
-
-    stream.at_end.append(ended)
+    # A program that never ends may open any number of streams, so each removes its finalizer.
+    remove_finalizer = fiber.its_scope().add_finalizer(CloseReplies(replies))
+    stream.at_end.append(remove_finalizer)
     stream.send()
     return replies
 

@@ -64,8 +64,10 @@ class Events:
 
     def __init__(self, system: System) -> None:
         self._system = system
-        self._subscriptions: tuple[EventListener, ...] = ()
-        self._of_kind: dict[type[events.SystemEvent], tuple[EventListener, ...]] = {}
+        # The listeners of each kind of event, in the order in which they have subscribed.
+        self._of_kind: dict[type[events.SystemEvent], dict[EventListener, None]] = {
+            kind: {} for kind in _ALL
+        }
         self._streams = WeakKeyDictionary[EventStream, None]()
         self._over = False
         self.wanted: frozenset[type[events.SystemEvent]] = frozenset()  # no other kinds are made
@@ -103,7 +105,8 @@ class Events:
         check_here(self._system, "subscribe")
         chosen = frozenset(each for each in _ALL if not kinds or issubclass(each, kinds))
         subscription = EventListener(self, listener, chosen)
-        self._subscriptions += (subscription,)
+        for kind in subscription.kinds:
+            self._of_kind[kind][subscription] = None
         self.changed()
         return subscription
 
@@ -136,7 +139,8 @@ class Events:
             return
         check_here(self._system, "cancel")
         subscription.ended = True
-        self._subscriptions = tuple(s for s in self._subscriptions if s is not subscription)
+        for kind in subscription.kinds:
+            del self._of_kind[kind][subscription]
         self.changed()
 
     def changed(self) -> None:
@@ -144,17 +148,15 @@ class Events:
 
         :meta private:
         """
-        self.wanted = frozenset().union(*(s.kinds for s in self._subscriptions))
-        self._of_kind = {
-            kind: tuple(s for s in self._subscriptions if kind in s.kinds) for kind in self.wanted
-        }
+        self.wanted = frozenset(kind for kind, listeners in self._of_kind.items() if listeners)
         self._system.observe(
             observed=bool(self.wanted), traced=not self.wanted.isdisjoint(_OF_MESSAGES)
         )
 
     def emit(self, event: events.SystemEvent) -> None:
         """Call all listeners of this kind of event."""
-        for subscription in self._of_kind.get(type(event), ()):
+        # A copy, because a listener may add and remove listeners.
+        for subscription in list(self._of_kind.get(type(event), ())):
             # Another listener may have ended this one a moment ago.
             if not subscription.ended:
                 try:
