@@ -200,7 +200,12 @@ async def ask_with_a_token(scene: Scene) -> Step:
     return lambda: ref.ask(0, options=options)
 
 
-@table.row("`ask` along a chain of actors", "actors in the chain", for_each=True, reason="only the first 100 asks skip the mailbox")
+@table.row(
+    "`ask` along a chain of actors",
+    "actors in the chain",
+    for_each=True,
+    reason="only the first 100 asks skip the mailbox",
+)
 async def ask_along_a_chain(scene: Scene) -> Step:
     refs = await scene.spawn_many()
 
