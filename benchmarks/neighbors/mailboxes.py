@@ -79,9 +79,7 @@ async def occupy(scene: Scene, ref: ActorRef[Any], hold: Hold) -> None:
     """Keep a handler busy for each neighbor."""
     for _ in range(scene.size):
         ref.tell_nowait(hold)
-    # An actor starts a limited number of handlers in each turn.
-    while scene.system.waiting_messages()[ref.path]:
-        await scene.settle()
+    await scene.settle()
 
 
 @table.row("`tell` and its handling", "messages")

@@ -102,12 +102,16 @@ class Scene:
 
     async def settle(self) -> None:
         """Let everything run that is ready."""
-        # Actors and programs take turns in order of arrival, so this one comes after the others.
-        for _ in range(3):
-            await asyncio.sleep(0)
-            last = await self.system.spawn(Puppet)
-            await last.ask_nowait(0)
-            await last.stop()
+        waiting = None
+        while waiting != self.system.waiting_messages():
+            waiting = self.system.waiting_messages()
+            # Actors and programs take turns in order of arrival, so this one is behind the others.
+            for _ in range(3):
+                await asyncio.sleep(0)
+                last = await self.system.spawn(Puppet)
+                await last.ask_nowait(0)
+                await last.stop()
+                await last.join()
 
     async def end(self) -> None:
         """Cancel the tasks, and shut the system down."""

@@ -941,6 +941,7 @@ def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
 
         @program
         def opens() -> Do[None, Any]:
+            yield from free_sleep(0)  # a run is among `runs` only from its first wait on
             for n in range(30):
                 replies = yield from free_ask_stream(ref, Count(2))
                 if n % 3:

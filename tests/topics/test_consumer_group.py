@@ -122,6 +122,13 @@ def test_a_member_takes_free_partitions_up_to_its_share(
     assert sum(assigned is not None for assigned in taken) == share
 
 
+def test_a_member_does_not_take_messages_ahead_that_the_partition_has_lost() -> None:
+    group, _ = group_of(1, 1)
+    group.take(0, [2], 0.0)
+    group.skip_to(0, 5)
+    assert group.take(0, [8], 0.0, ahead=True).first == 5
+
+
 def test_a_member_may_take_messages_ahead_of_what_it_acknowledges() -> None:
     group, _ = group_of(2, 1)
     first = group.take(0, [2], 0.0)

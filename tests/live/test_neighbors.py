@@ -1,0 +1,178 @@
+"""No operation does more work among many neighbors; `benchmarks/neighbors` has their times.
+
+Lines of Python are counted instead of seconds, so the load of the machine does not matter.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import logging
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from benchmarks.neighbors import TABLES
+from benchmarks.neighbors.scenes import HOUR, Count, Operation, Puppet, Scene, Step
+from effactor import ActorSystem, MailboxFull, ThreadedMailbox
+from effactor.actors import CancellationToken, SendOptions
+from effactor.topics import Prefix, Subscription, topic
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.subscription_index import SubscriptionIndex
+
+if TYPE_CHECKING:
+    from types import FrameType
+
+OPERATIONS = [each for table in TABLES for each in table.operations if not each.reason]
+NEWS = topic("shop.news", int)
+CROWD = 100
+
+
+async def lines_of(step: Step, repetitions: int) -> int:
+    lines = 0
+
+    def count(_frame: FrameType, _event: str, _argument: object) -> Any:
+        nonlocal lines
+        lines += 1
+        return count
+
+    outer = sys.gettrace()
+    gc.disable()  # else what other tests have left behind is finalized here
+    sys.settrace(count)
+    try:
+        for _ in range(repetitions):
+            await step()
+    finally:
+        sys.settrace(outer)
+        gc.enable()
+    return lines
+
+
+async def lines_among(operation: Operation, size: int) -> float:
+    scene = Scene(size, None if operation.broker is None else operation.broker(size))
+    # With this clock no time slice ends, so the path of an ask does not depend on the machine.
+    world: Any = system_of(scene.system).world
+    world.clock = lambda: 0.0
+    try:
+        step = await operation.prepare(scene)
+        await scene.settle()
+        await step()
+        if operation.for_each:
+            return await lines_of(step, 1) / size
+        return await lines_of(step, 64)
+    finally:
+        await scene.end()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda each: each.prepare.__name__)
+def test_an_operation_runs_no_more_lines_among_ten_times_the_neighbors(
+    operation: Operation, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.CRITICAL, "effactor")
+    among_few = asyncio.run(lines_among(operation, 64))
+    among_many = asyncio.run(lines_among(operation, 640))
+    assert among_many < 1.5 * among_few
+
+
+def test_another_thread_does_not_search_a_full_mailbox_for_each_message() -> None:
+    class Counting(CancellationToken):
+        looks = 0
+
+        @property
+        def cancelled(self) -> bool:  # pyright: ignore[reportImplicitOverride]
+            Counting.looks += 1
+            return False
+
+    async def main() -> None:
+        scene = Scene(0, None)
+        ref = await scene.system.spawn(Puppet, mailbox=ThreadedMailbox(10 * CROWD))
+        ref.tell_nowait(scene.hold)
+        await scene.settle()
+
+        def flood() -> None:
+            for _ in range(11 * CROWD):
+                with suppress(MailboxFull):
+                    ref.tell_nowait(0, options=SendOptions(cancellation=Counting()))
+
+        await asyncio.to_thread(flood)
+        assert Counting.looks < 50 * CROWD
+        await scene.end()
+
+    asyncio.run(main())
+
+
+async def test_a_message_reaches_a_large_group_whose_first_members_no_longer_read(
+    system: ActorSystem,
+) -> None:
+    loops = [aiter(system.messages(Subscription(NEWS, group="readers"))) for _ in range(CROWD)]
+    readers = [asyncio.ensure_future(anext(loop)) for loop in loops]
+    await asyncio.sleep(1)
+    for reader in readers[:-1]:
+        reader.cancel()
+    await asyncio.sleep(1)
+    await system.publish(NEWS, 7)
+    assert await asyncio.wait_for(readers[-1], 1) == 7
+
+
+async def test_a_lease_ends_in_a_large_group_whose_first_members_no_longer_read(
+    system: ActorSystem,
+) -> None:
+    subscription = Subscription(NEWS, group="readers", lease=30)
+    loops = [aiter(system.messages(subscription)) for _ in range(CROWD)]
+    readers = [asyncio.ensure_future(anext(loop)) for loop in loops]
+    await asyncio.sleep(1)
+    survivor = readers.pop()
+    holder = readers.pop(0)
+    for reader in readers:
+        reader.cancel()
+    await asyncio.sleep(1)
+    await system.publish(NEWS, 7)
+    done, _ = await asyncio.wait([holder, survivor], timeout=HOUR)
+    assert [reader.result() for reader in done] == [7, 7]
+
+
+async def test_an_item_reaches_a_consumer_when_those_woken_for_it_are_canceled(
+    system: ActorSystem,
+) -> None:
+    async def before_each() -> None:
+        await permits.acquire()
+        # After the item has woken the first consumers, and before they run.
+        asyncio.get_running_loop().call_soon(cancel_all_but_the_last)
+
+    def cancel_all_but_the_last() -> None:
+        for reader in readers[:-1]:
+            reader.cancel()
+
+    permits = asyncio.Semaphore(0)
+    ref = await system.spawn(Puppet)
+    async with ref.ask_stream(Count(before_each)) as stream:
+        readers = [asyncio.ensure_future(anext(stream)) for _ in range(CROWD)]
+        await asyncio.sleep(1)
+        permits.release()
+        await asyncio.sleep(1)
+        taken = [reader.result() for reader in readers if reader.done() and not reader.cancelled()]
+        readers[-1].cancel()
+        assert taken == [1]
+
+
+def test_subscriptions_of_all_kinds_are_found_in_the_order_in_which_they_were_added() -> None:
+    index = SubscriptionIndex[int]()
+    wanted: list[Subscription[Any]] = [
+        Subscription(Prefix("shop.news")),
+        Subscription(NEWS),
+        Subscription(Prefix("other")),
+        Subscription(str.isdigit),
+        Subscription(Prefix("")),
+        Subscription(topic("shop", int)),
+    ]
+    for number, subscription in enumerate(wanted):
+        index.add(subscription, number)
+    assert [number for _, number in index.candidates(NEWS.name)] == [0, 1, 3, 4]
+    for number, subscription in enumerate(wanted):
+        index.remove(subscription, number)
+    assert index.candidates(NEWS.name) == []
+    assert index.topic_count == 0
+    assert not index.subscribers
