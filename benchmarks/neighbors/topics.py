@@ -77,10 +77,12 @@ async def ask_subscribers(scene: Scene) -> Step:
 @table.row("`publish`", "topics", for_each=True)
 async def publish_to_each_topic(scene: Scene) -> Step:
     topics = await topics_with_subscribers(scene)
+    last = await scene.system.spawn(Puppet)
 
     async def step() -> None:
         for each in topics:
             await scene.system.publish(each, 0)
+        await last.ask_nowait(0)  # its turn comes after those of the subscribers
 
     return step
 
