@@ -8,8 +8,9 @@ from __future__ import annotations
 import logging
 import os
 import sys
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, redirect_stdout, suppress
-from typing import TYPE_CHECKING, Any, Final, TextIO, cast
+from typing import TYPE_CHECKING, Final, TextIO, cast
 
 import click
 from typing_extensions import override
@@ -17,18 +18,22 @@ from typing_extensions import override
 from effactor._quoting import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
-
     from rich.console import RenderableType
 
 
-FINE: Final = 0
-FOUND: Final = 1
-"""An exception, or a schedule that fails."""
+# The exit statuses.
+SUCCESS: Final = 0
+FAILURE: Final = 1
+"""The user's code has raised an exception, or a check has found a problem."""
 WRONG_INPUT: Final = 2
-"""Also an output that cannot be written."""
+"""Also for an output that cannot be written."""
 INTERRUPTED: Final = 130
-"""From the keyboard; 128 + SIGINT, as shells have it."""
+"""Ctrl-C. By the convention of shells, it is 128 + SIGINT."""
+
+MAX_LINE_WIDTH: Final = 1_000
+"""Characters of a line that shows stored data, which may be very large."""
+
+_WIDTH_WITHOUT_TERMINAL: Final = 120
 
 
 class WrongInput(click.ClickException):
@@ -37,28 +42,28 @@ class WrongInput(click.ClickException):
 
 def check_extras(error: BaseException | None) -> None:
     """Raise `WrongInput` if an error, or one of its causes, says which extra to install."""
-    found = [error]
-    for each in found:
-        if isinstance(each, ImportError) and "pip install 'effactor[" in str(each):
-            raise WrongInput(str(each)) from None
-        causes = getattr(each, "__cause__", None), *getattr(each, "exceptions", ())
-        found += [it for it in causes if isinstance(it, BaseException) and it not in found]
+    errors = [error]
+    for current in errors:  # the list grows in the loop
+        if isinstance(current, ImportError) and "pip install 'effactor[" in str(current):
+            raise WrongInput(str(current)) from None
+        grouped_errors = getattr(current, "exceptions", ())
+        for inner in (getattr(current, "__cause__", None), *grouped_errors):
+            if isinstance(inner, BaseException) and inner not in errors:
+                errors.append(inner)
 
 
-_WIDTH: Final = 120  # of a file or a pipe, which has none of its own
+class _WatchedStdout:
+    """A proxy of the standard output that remembers the error of a failed write.
 
-
-class _Stdout:
-    """The standard output. It stores the error of a failed write.
-
-    The user's code may have printed the text. Then its exception has the same cause.
+    If a `print` of the user's code fails, the command reports the closed pipe or the full disk,
+    and not a failure of that code.
     """
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
         self.error: OSError | None = None
 
-    def __getattr__(self, name: str) -> Any:
+    def __getattr__(self, name: str) -> object:
         return getattr(self._stream, name)
 
     def write(self, text: str) -> int:
@@ -77,17 +82,18 @@ class _Stdout:
 
 
 @contextmanager
-def whole_output() -> Generator[None]:
-    """Make sure that stdout takes all that is printed in the block.
+def checked_stdout() -> Generator[None]:
+    """Check that all that is printed in the block is written.
 
     Raises:
-        WrongInput: If it does not: a pipe is closed, or a disk full.
+        WrongInput: If it is not, because a pipe is closed or a disk is full.
     """
     # A shell may close it: `effactor ... >&-`.
     stdout: TextIO = sys.stdout or open(os.devnull, "w", encoding="utf-8")  # noqa: PTH123, SIM115
-    watched: Any = _Stdout(stdout)
-    with redirect_stdout(watched):
-        _reconfigure(errors="backslashreplace")  # a name may have what the encoding has not
+    watched = _WatchedStdout(stdout)
+    with redirect_stdout(cast("TextIO", watched)):  # its `__getattr__` has the other methods
+        # A name may contain characters that the encoding of the terminal lacks.
+        _reconfigure(errors="backslashreplace")
         try:
             yield
         finally:
@@ -97,10 +103,10 @@ def whole_output() -> Generator[None]:
 
 
 def check_output() -> None:
-    """Check that stdout has taken all that was printed so far."""
+    """Raise `WrongInput` unless all that was printed so far has been written."""
     error: OSError | None = getattr(sys.stdout, "error", None)
     if error is not None:
-        # Python would try again when it ends, and print a traceback.
+        # At its exit, Python would flush stdout again and print a traceback. So discard the rest.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         raise WrongInput(f"cannot write to stdout: {error.strerror}")
 
@@ -110,29 +116,31 @@ def text(lines: str) -> None:
     _write(f"{printable(lines)}\n")
 
 
-def output(part: RenderableType, *, wraps: bool = True) -> None:
-    """Print a table or styled text. It has no colour in a file or pipe, nor with `NO_COLOR`."""
+def styled(part: RenderableType, *, wraps: bool = True) -> None:
+    """Print a table or styled text. It has no color in a file or pipe, nor with `NO_COLOR`."""
     from rich.console import Console
 
     console = Console(markup=False, highlight=False, soft_wrap=not wraps)
     if not console.is_terminal:
-        console.width = _WIDTH
-    with console.capture() as shown:
+        console.width = _WIDTH_WITHOUT_TERMINAL
+    with console.capture() as capture:
         console.print(part)
-    _write(shown.get())
+    _write(capture.get())
 
 
-def story(lines: str, colour: str) -> None:
-    """Print the result of a search: what was found, until the first empty line, in colour."""
+def search_report(lines: str, color: str) -> None:
+    """Print the result of a search. Its first paragraph says what was found, and has the color."""
     from rich.text import Text
 
     finding, _, rest = printable(lines).partition("\n\n")
-    output(Text.assemble((finding, colour), f"\n\n{rest}"), wraps=False)
+    styled(Text.assemble((finding, color), f"\n\n{rest}"), wraps=False)
 
 
 def answer(content: str) -> None:
-    """Print to stdout what the user's program returned: as it is, but to a terminal."""
-    _write(f"{printable(content) if sys.stdout.isatty() else content}\n")
+    """Print what the user's program returned. Only on a terminal it loses control characters."""
+    if sys.stdout.isatty():
+        content = printable(content)
+    _write(f"{content}\n")
 
 
 def document(content: str) -> None:
@@ -146,9 +154,11 @@ def _write(content: str) -> None:
     sys.stdout.flush()  # before anything goes to stderr
 
 
-def _reconfigure(**how: str) -> None:
-    with suppress(AttributeError):  # it is no file where `main` is called from Python
-        cast("Any", sys.stdout).reconfigure(**how)
+def _reconfigure(**options: str) -> None:
+    # Code that calls `main` may have replaced stdout by an object without this method.
+    reconfigure = getattr(sys.stdout, "reconfigure", None)
+    if reconfigure is not None:
+        reconfigure(**options)
 
 
 def error(lines: str) -> None:
@@ -159,8 +169,8 @@ def error(lines: str) -> None:
 json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
-class _Printable(logging.Formatter):
-    """Writes names and messages so that a terminal obeys nothing in them."""
+class _PrintableFormatter(logging.Formatter):
+    """Removes the control characters from log records, so that they cannot control a terminal."""
 
     @override
     def format(self, record: logging.LogRecord) -> str:
@@ -168,9 +178,9 @@ class _Printable(logging.Formatter):
 
 
 def _show_log(_context: click.Context, _option: click.Parameter, level: str) -> None:
-    log = logging.StreamHandler()
-    log.setFormatter(_Printable("%(levelname)s %(name)s: %(message)s"))
-    logging.basicConfig(level=level.upper(), handlers=[log])
+    handler = logging.StreamHandler()
+    handler.setFormatter(_PrintableFormatter("%(levelname)s %(name)s: %(message)s"))
+    logging.basicConfig(level=level.upper(), handlers=[handler])
 
 
 level_option: Final = click.option(

@@ -3,24 +3,20 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 import effactor.cli._console as console
-from effactor.cli._console import FINE, FOUND, WrongInput
+from effactor.cli._console import FAILURE, SUCCESS, WrongInput
 from effactor.cli._targets import load_module
 from effactor.flow import BadFlow, to_mermaid
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.schema import schema
 from effactor.programs._typevars import A
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 _FILE = click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 _REGISTRY = click.option(
@@ -33,7 +29,7 @@ _REGISTRY = click.option(
 
 
 @click.group(
-    no_args_is_help=False,  # as an error it would be in one line
+    no_args_is_help=False,  # click would raise the help as an error, which `main` puts in one line
     invoke_without_command=True,
     subcommand_metavar="[COMMAND] [ARGS]...",  # the same in all versions of click
 )
@@ -59,16 +55,18 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
 
     The flow does not run. Exit status 1 means that the flow has an error.
     """
+    check = partial(check_text, is_json=file.suffix == ".json")
     try:
-        check = partial(check_text, is_json=file.suffix == ".json")
         problems = [str(problem) for problem in _read(file, modules, check)]
     except BadFlow as error:
         problems = list(error.problems)
     if as_json:
         console.text(json.dumps({"file": str(file), "ok": not problems, "problems": problems}))
+    elif problems:
+        console.text("\n".join(f"{file}: {problem}" for problem in problems))
     else:
-        console.text("\n".join(f"{file}: {problem}" for problem in problems or ["no problems"]))
-    return FOUND if problems else FINE
+        console.text(f"{file}: no problems")
+    return FAILURE if problems else SUCCESS
 
 
 @flow.command(short_help="Draw a flow.")
@@ -76,18 +74,20 @@ def validate(file: Path, modules: tuple[str, ...], *, as_json: bool) -> int:
 @_REGISTRY
 def draw(file: Path, modules: tuple[str, ...]) -> None:
     """Draw a flow as a Mermaid diagram."""
+    read = from_json if file.suffix == ".json" else from_yaml
     try:
-        found = _read(file, modules, from_json if file.suffix == ".json" else from_yaml)
+        flow = _read(file, modules, read)
     except BadFlow as error:
         raise WrongInput(f"{file}: {error.problems[0]}") from None
-    console.document(to_mermaid(found).rstrip("\n"))
+    console.document(to_mermaid(flow).rstrip("\n"))
 
 
 @flow.command("schema", short_help="Print the JSON Schema of flows.")
 @_REGISTRY
 def print_schema(modules: tuple[str, ...]) -> None:
     """Print the JSON Schema of flow files, for editors."""
-    console.text(json.dumps(schema(_registry(modules) if modules else None), indent=2))
+    registry = _registry(modules) if modules else None
+    console.text(json.dumps(schema(registry), indent=2))
 
 
 def _registry(modules: tuple[str, ...]) -> Registry:
@@ -106,5 +106,6 @@ def _read(file: Path, modules: tuple[str, ...], read: Callable[[str, Registry], 
         if modules:
             raise
         unknown = "is not in the registry"
-        said = f"{unknown}, which is empty; name a module with --registry MODULE"
-        raise BadFlow(tuple(each.replace(unknown, said) for each in error.problems)) from None
+        with_advice = f"{unknown}, which is empty; name a module with --registry MODULE"
+        problems = tuple(problem.replace(unknown, with_advice) for problem in error.problems)
+        raise BadFlow(problems) from None

@@ -2,47 +2,52 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from importlib import import_module
-from typing import TYPE_CHECKING, Final
+from typing import Final, NamedTuple
 
 import click
 from typing_extensions import override
 
 import effactor.cli._console as console
-from effactor.cli._console import FINE, FOUND, INTERRUPTED, WRONG_INPUT
+from effactor.cli._console import FAILURE, INTERRUPTED, SUCCESS, WRONG_INPUT
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+
+class _Subcommand(NamedTuple):
+    """The module that defines a subcommand, and its line in the help."""
+
+    module: str
+    short_help: str
+
 
 _COMMANDS: Final = {
-    "run": ("_run", "Run a program on asyncio."),
-    "simulate": ("_simulate", "Search a scenario for race conditions and deadlocks."),
-    "replay": ("_simulate", "Replay a failure from its token."),
-    "dry-run": ("_run", "Show what a program would do, without running it."),
-    "runs": ("_runs", "Show, signal, cancel, check and prune durable runs."),
-    "flow": ("_flow", "Check and draw flows in YAML or JSON."),
-    "worker": ("_topics", "Run the agents of a stream processing app."),
-    "topics": ("_topics", "Show the state of topics on a Redis server."),
+    "run": _Subcommand("_run", "Run a program on asyncio."),
+    "simulate": _Subcommand("_simulate", "Search a scenario for race conditions and deadlocks."),
+    "replay": _Subcommand("_simulate", "Replay a failure from its token."),
+    "dry-run": _Subcommand("_dry_run", "Show what a program would do, without running it."),
+    "runs": _Subcommand("_runs", "Show, signal, cancel, check and prune durable runs."),
+    "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
+    "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
+    "topics": _Subcommand("_topics", "Show the state of topics on a Redis server."),
 }
-"""The module of each subcommand, and its line in the help."""
 
 
-class _Commands(click.Group):
-    """Loads a subcommand when it is called: help must not wait for the interpreters."""
+class _LazyGroup(click.Group):
+    """Imports a subcommand only when it is called, so that `--help` loads no interpreter."""
 
     @override
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        name, command, left = super().resolve_command(ctx, args)
+        name, command, other_args = super().resolve_command(ctx, args)
         if name is not None:
-            module = import_module(f"{__package__}.{_COMMANDS[name][0]}")
+            module = import_module(f"{__package__}.{_COMMANDS[name].module}")
             command = getattr(module, name.replace("-", "_"))
-        return name, command, left
+        return name, command, other_args
 
 
 @click.group(
-    cls=_Commands,
+    cls=_LazyGroup,
     no_args_is_help=False,
     invoke_without_command=True,
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
@@ -70,8 +75,9 @@ def cli(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-for _name, (_, _help) in _COMMANDS.items():
-    cli.add_command(click.Command(_name, short_help=_help))
+# These empty commands are for the help. `_LazyGroup` replaces the one that is called.
+for _name, _subcommand in _COMMANDS.items():
+    cli.add_command(click.Command(_name, short_help=_subcommand.short_help))
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -81,12 +87,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         arguments: What follows the command's name; None takes it from the shell.
     """
     try:
-        try:
-            with console.whole_output():
-                status: int | None = cli.main(arguments, "effactor", standalone_mode=False)
-        except Exception as error:
-            console.check_extras(error)
-            raise
+        return _run_command(arguments)
     except click.ClickException as error:
         console.error(_one_line(error))
         return WRONG_INPUT
@@ -94,11 +95,20 @@ def main(arguments: Sequence[str] | None = None) -> int:
         console.error("effactor: interrupted")
         return INTERRUPTED
     except Exception as error:
-        from effactor.cli._targets import useful
+        from effactor.cli._tracebacks import users_traceback  # it imports interpreters
 
-        console.error(useful(error))
-        return FOUND
-    return status or FINE
+        console.error(users_traceback(error))
+        return FAILURE
+
+
+def _run_command(arguments: Sequence[str] | None) -> int:
+    try:
+        with console.checked_stdout():
+            status: int | None = cli.main(arguments, "effactor", standalone_mode=False)
+    except Exception as error:
+        console.check_extras(error)
+        raise
+    return SUCCESS if status is None else status
 
 
 def _one_line(error: click.ClickException) -> str:

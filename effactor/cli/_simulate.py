@@ -1,4 +1,4 @@
-"""`effactor simulate` and `effactor replay`: try many schedules, or one again."""
+"""`effactor simulate` and `effactor replay`: run a scenario under many schedules, or replay one."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from typing import Any
 import click
 
 import effactor.cli._console as console
-from effactor.cli._console import FINE, FOUND, INTERRUPTED, WrongInput, json_option, progress
-from effactor.cli._targets import load, load_scenario, useful
+from effactor.cli._console import FAILURE, INTERRUPTED, SUCCESS, WrongInput, json_option, progress
+from effactor.cli._targets import load, load_scenario
+from effactor.cli._tracebacks import users_traceback
 from effactor.errors import BadToken, Violation
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS, times
 from effactor_interpreters.simulation.events.in_flight import ORDERS
@@ -64,7 +65,15 @@ _SCENARIO = click.argument("target", metavar="MODULE:SCENARIO")
 )
 @click.option("--redact", metavar="REGEX", help="Text to remove from the HTML file.")
 @json_option
-def simulate(target: str, html: Path | None, *, as_json: bool, **options: Any) -> int:
+def simulate(
+    target: str,
+    html: Path | None,
+    faults: str | None,
+    redact: str | None,
+    *,
+    as_json: bool,
+    **options: Any,
+) -> int:
     """Run a scenario under many schedules, on virtual time, until one fails.
 
     A scenario is a function, def scenario(sim). It spawns actors, runs programs and checks the
@@ -78,63 +87,71 @@ def simulate(target: str, html: Path | None, *, as_json: bool, **options: Any) -
 
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep
-    scenario, faults, redact = load_scenario(target), options.pop("faults"), options.pop("redact")
-    options["faults"], schedules = faults and load(faults), options["schedules"]
+    scenario = load_scenario(target)
+    schedules = options["schedules"]
+    options["faults"] = load(faults) if faults else None
     if html is not None and not html.parent.is_dir():
         raise WrongInput(f"--html: there is no folder {str(html.parent)!r}")
     try:
-        redact = redact and re.compile(redact)
+        secrets = re.compile(redact) if redact else None
     except re.error as error:
         raise WrongInput(f"--redact: {redact!r} is not a regular expression: {error}") from None
     began = time.perf_counter()
-    tried = 0
-    with progress(f"{target}: schedules", schedules) as show:
+    runs_so_far = 0
+    with progress(f"{target}: schedules", schedules) as show_progress:
 
-        def count(runs: int, _steps: int) -> None:
-            nonlocal tried
-            tried = runs
-            show(runs)
+        def on_progress(runs: int, _steps: int) -> None:
+            nonlocal runs_so_far
+            runs_so_far = runs
+            show_progress(runs)
 
         try:
-            verdict = explore(scenario, progress=count, **options)
+            verdict = explore(scenario, progress=on_progress, **options)
         except (TypeError, ValueError) as error:
             # About the arguments: what the scenario itself raises is in the verdict.
             raise WrongInput(f"simulate: {str(error).removeprefix('explore: ')}") from None
         except KeyboardInterrupt:
-            console.error(f"effactor: interrupted after {tried:,} of {schedules:,} schedules")
+            console.error(f"effactor: interrupted after {runs_so_far:,} of {schedules:,} schedules")
             return INTERRUPTED
     seconds = time.perf_counter() - began
     console.check_extras(None if verdict.failure is None else verdict.failure.error)
     if as_json:
         console.text(json.dumps(_as_json(target, verdict, seconds), indent=2))
     elif verdict.failure is None:
-        console.story(_passed(target, verdict, seconds), "green")
+        console.search_report(_success_report(target, verdict, seconds), "green")
     else:
-        replays = f"effactor replay {target} {verdict.failure.token}"
-        console.story(f"{verdict.failure.explain()}\n           {replays}", "red")
+        replay_command = f"effactor replay {target} {verdict.failure.token}"
+        console.search_report(f"{verdict.failure.explain()}\n           {replay_command}", "red")
     if html is not None and verdict.failure is not None:
         try:
-            verdict.failure.html(html, redact=redact)
+            verdict.failure.html(html, redact=secrets)
         except OSError as error:
             console.error(f"effactor: cannot write to {html}: {error.strerror}")
-    return FINE if verdict.ok else FOUND
+    return SUCCESS if verdict.ok else FAILURE
 
 
-def _passed(target: str, verdict: Verdict, seconds: float) -> str:
+def _success_report(target: str, verdict: Verdict, seconds: float) -> str:
     lines = [
         *str(verdict).split("; "),
         f"{verdict.steps:,} steps in {seconds:.2f} s: {verdict.runs / seconds:,.0f} runs/s",
         *(f"happened {times(count)}: {name}" for name, count in verdict.hits.items()),
     ]
-    runs = f"{verdict.runs:,} run{'' if verdict.runs == 1 else 's'}"
+    runs = "1 run" if verdict.runs == 1 else f"{verdict.runs:,} runs"
     return f"{target}: no failure in {runs}\n\n  " + "\n  ".join(lines)
 
 
-def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
-    same = "ok", "distinct", "exhausted", "bound", "steps", "strategy", "seed", "hits", "left_out"
-    document: dict[str, Any] = {
+def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, object]:
+    document: dict[str, object] = {
         "target": target,
-        **{name: getattr(verdict, name) for name in same},
+        "ok": verdict.ok,
+        "distinct": verdict.distinct,
+        "exhausted": verdict.exhausted,
+        "bound": verdict.bound,
+        "steps": verdict.steps,
+        "strategy": verdict.strategy,
+        "seed": verdict.seed,
+        "hits": verdict.hits,
+        "left_out": verdict.left_out,
         "schedules": verdict.runs,
         "seconds": round(seconds, 3),
         "conditions": verdict.conditions.in_words(verdict.injected),
@@ -142,7 +159,8 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
         "faults": verdict.injected,
         "failure": None,
     }
-    if (failure := verdict.failure) is not None:
+    failure = verdict.failure
+    if failure is not None:
         document["failure"] = {
             "type": type(failure.error).__name__,
             "message": str(failure.error),
@@ -158,8 +176,8 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, Any]:
 @_SCENARIO
 @click.argument("token")
 @click.option("--guided", is_flag=True, help="Find the same events although the code has changed.")
-@click.option("--trace", "everything", is_flag=True, help="Print the complete trace.")
-def replay(target: str, token: str, *, guided: bool, everything: bool) -> int:
+@click.option("--trace", "whole_trace", is_flag=True, help="Print the complete trace.")
+def replay(target: str, token: str, *, guided: bool, whole_trace: bool) -> int:
     """Replay a failure from its token.
 
     \b
@@ -168,13 +186,14 @@ def replay(target: str, token: str, *, guided: bool, everything: bool) -> int:
 
     Exit status 1 means that the scenario failed again.
     """  # noqa: D301 - \b is click's mark for lines to keep
+    scenario = load_scenario(target)
     try:
-        run = run_again(load_scenario(target), token, mode="guided" if guided else "strict")
+        run = run_again(scenario, token, mode="guided" if guided else "strict")
     except BadToken as error:
         raise WrongInput(_with_options(str(error))) from None
     console.check_extras(run.error)
-    console.text("\n".join(_story(target, run, everything=everything)))
-    return FINE if run.ok else FOUND
+    console.text("\n".join(_replay_report(target, run, whole_trace=whole_trace)))
+    return SUCCESS if run.ok else FAILURE
 
 
 def _with_options(advice: str) -> str:
@@ -182,16 +201,20 @@ def _with_options(advice: str) -> str:
     return re.sub(r'mode="guided"( \(effactor replay --guided\))?', "--guided", advice)
 
 
-def _story(target: str, run: Run[Any], *, everything: bool) -> list[str]:
+def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str]:
     error = run.error
     if error is None:
-        ending, lines = "no failure", [f"{target}: no failure in this schedule"]
+        ending = "no failure"
+        lines = [f"{target}: no failure in this schedule"]
     else:
         ending = _with_options(f"{type(error).__name__}: {error}".rstrip(": "))
-        # A violation is found between two lines of the user's, so it has no place.
-        lines = [ending if isinstance(error, Violation) else _with_options(useful(error))]
+        if isinstance(error, Violation):
+            # The simulator raises it between two steps, so it has no frames of the user's code.
+            lines = [ending]
+        else:
+            lines = [_with_options(users_traceback(error))]
     lines.append("")
-    if everything:
+    if whole_trace:
         lines += run.trace.to_text().splitlines()
     else:
         marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")

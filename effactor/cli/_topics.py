@@ -1,37 +1,44 @@
-"""`effactor topics` and `effactor worker`: show topics and their dead letters, and run an app."""
+"""`effactor topics`: show and change the consumer groups and dead letters of a broker."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Literal
 
 import click
 
 import effactor.cli._console as console
+from effactor import interpreters
 from effactor._quoting import one_line
-from effactor.cli._console import FINE, WrongInput, document, level_option, progress
-from effactor.cli._targets import load, load_module
-from effactor.stream_agents._app import App
+from effactor.cli._console import (
+    MAX_LINE_WIDTH,
+    WrongInput,
+    document,
+)
+from effactor.programs._typevars import T
+from effactor.topics._broker import Broker, StoredDeadLetter
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from effactor.topics._broker import Broker, StoredDeadLetter
-
-_URL: Final[dict[str, Any]] = {"envvar": "EFFACTOR_BROKER", "show_envvar": True, "metavar": "URL"}
-SERVER: Final = (
-    click.Option(["--broker"], default="redis://localhost", help="Redis or Kafka.", **_URL),
+_SERVER_OPTIONS: Final = (
+    click.Option(
+        ["--broker"],
+        default="redis://localhost",
+        help="Redis or Kafka.",
+        envvar="EFFACTOR_BROKER",
+        show_envvar=True,
+        metavar="URL",
+    ),
     click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
 )
-_CHOICE: Final = (
+_DEAD_LETTER_PARAMETERS: Final = (
     click.Argument(["names"], metavar="[TOPIC|ID]...", nargs=-1),
     click.Option(["--group"], metavar="NAME", help="Only those of this consumer group."),
-    *SERVER,
+    *_SERVER_OPTIONS,
     click.Option(["--json", "as_json"], is_flag=True, help="Print the dead letters as JSON."),
 )
-_ALL: Final = click.Option(["--all", "every"], is_flag=True, help="Those of all topics.")
+_ALL_OPTION: Final = click.Option(["--all", "every"], is_flag=True, help="Those of all topics.")
 
 
 @click.group
@@ -48,79 +55,108 @@ def dead_letters() -> None:
     """
 
 
-@dead_letters.command("list", params=[*_CHOICE])
-def list_letters(**choice: Any) -> None:
+@dead_letters.command("list", params=[*_DEAD_LETTER_PARAMETERS])
+def list_dead_letters(**options: Any) -> None:
     """List dead letters, the oldest first: time, id, group, key, reason and message."""
-    _run("", **choice)
+    _process_dead_letters("list", **options)
 
 
-@dead_letters.command(params=[*_CHOICE, _ALL])
-def resend(*, every: bool, **choice: Any) -> None:  # noqa: ARG001 - it is the default here
+@dead_letters.command(params=[*_DEAD_LETTER_PARAMETERS, _ALL_OPTION])
+def resend(*, every: bool, **options: Any) -> None:  # noqa: ARG001 - it is the default here
     """Send dead letters again, each to its own group, and list them.
 
     \b
     effactor topics dead-letters resend orders --group billing
     """  # noqa: D301 - \b is click's mark for lines to keep
-    _run("resend", **choice)
+    _process_dead_letters("resend", **options)
 
 
-@dead_letters.command(params=[*_CHOICE, _ALL])
-def drop(*, every: bool, **choice: Any) -> None:
+@dead_letters.command(params=[*_DEAD_LETTER_PARAMETERS, _ALL_OPTION])
+def drop(*, every: bool, **options: Any) -> None:
     """Delete dead letters, and list them. To delete all, write --all."""
-    if not (every or choice["names"] or choice["group"]):
+    if not (every or options["names"] or options["group"]):
         raise WrongInput("name a topic or an id, or write --all to drop all dead letters")
-    _run("drop", **choice)
+    _process_dead_letters("drop", **options)
 
 
-def ask_server(request: Callable[[Broker], Awaitable[Any]], broker: str, prefix: str) -> Any:
-    """Make a request of the server that the options `SERVER` name."""
-    # Here, because a worker may have another broker.
-    from effactor.interpreters import KafkaBroker, RedisBroker
+def _ask_server(request: Callable[[Broker], Awaitable[T]], broker: str, prefix: str) -> T:
+    """Make a request of the server that the options `--broker` and `--prefix` name."""
 
-    async def ask(server: Broker) -> Any:
+    async def ask(server: Broker) -> T:
         try:
             return await request(server)
         finally:
             await server.finish()
 
     try:
-        is_kafka = broker.startswith("kafka://")
-        return asyncio.run(
-            ask(KafkaBroker(broker) if is_kafka else RedisBroker(broker, prefix=prefix))
-        )
+        if broker.startswith("kafka://"):
+            server: Broker = interpreters.KafkaBroker(broker)
+        else:
+            server = interpreters.RedisBroker(broker, prefix=prefix)
+        return asyncio.run(ask(server))
     except (OSError, ValueError, LookupError) as error:
         raise WrongInput(str(error)) from None
 
 
-def _run(verb: str, names: Any, group: str | None, *, as_json: bool, **server: str) -> None:
-    """Call a method of the broker with each chosen letter, and list those that are done."""
-    rows, refused = list[Any](), list[LookupError]()
+def _process_dead_letters(
+    action: Literal["list", "resend", "drop"],
+    names: tuple[str, ...],
+    group: str | None,
+    *,
+    as_json: bool,
+    **server: str,
+) -> None:
+    """Apply an action to each chosen dead letter, and list those for which it has succeeded."""
+    processed: list[StoredDeadLetter] = []
+    refusals: list[LookupError] = []
 
-    async def apply(broker: Broker) -> None:
+    async def process(broker: Broker) -> None:
         await broker.start()
-        for it in await broker.dead_letters(group=group):
-            is_chosen = not names or it.topic in names or it.id in names
+        for dead_letter in await broker.dead_letters(group=group):
+            if names and dead_letter.topic not in names and dead_letter.id not in names:
+                continue
             try:
-                if is_chosen and (not verb or await getattr(broker, verb)(it)):
-                    rows.append(_row(it))
-            except LookupError as error:  # the others are sent nevertheless
-                refused.append(error)
+                if await apply_action(broker, dead_letter):
+                    processed.append(dead_letter)
+            except LookupError as error:  # the others are processed nevertheless
+                refusals.append(error)
 
-    ask_server(apply, **server)
-    line = "{time:.19}  {id}  {group}  key={key!r}  {reason}  {type} {message}"
-    lines = [one_line(line.format(**row), 1_000) for row in rows] or ["no dead letters"]
-    document(json.dumps(rows) if as_json else "\n".join(lines))
-    if refused:
-        raise WrongInput(one_line(f"{len(refused)} left: {refused[0]}", 1_000))
+    async def apply_action(broker: Broker, dead_letter: StoredDeadLetter) -> bool:
+        match action:
+            case "list":
+                return True
+            case "resend":
+                return await broker.resend(dead_letter)
+            case "drop":
+                return await broker.drop(dead_letter)
+
+    _ask_server(process, **server)
+    rows = [_row(dead_letter) for dead_letter in processed]
+    if as_json:
+        document(json.dumps(rows))
+    elif rows:
+        template = "{time:.19}  {id}  {group}  key={key!r}  {reason}  {type} {message}"
+        document("\n".join(one_line(template.format(**row), MAX_LINE_WIDTH) for row in rows))
+    else:
+        document("no dead letters")
+    if refusals:
+        raise WrongInput(one_line(f"{len(refusals)} left: {refusals[0]}", MAX_LINE_WIDTH))
 
 
-def _row(letter: StoredDeadLetter) -> dict[str, Any]:
-    row = {name: getattr(letter, name) for name in ("id", "topic", "group", "key", "reason")}
-    kind, text = letter.message.type_name, letter.message.data.decode(errors="backslashreplace")
-    return row | {"time": letter.time.isoformat(), "type": kind, "message": text}
+def _row(dead_letter: StoredDeadLetter) -> dict[str, object]:
+    return {
+        "id": dead_letter.id,
+        "topic": dead_letter.topic,
+        "group": dead_letter.group,
+        "key": dead_letter.key,
+        "reason": dead_letter.reason,
+        "time": dead_letter.time.isoformat(),
+        "type": dead_letter.message.type_name,
+        "message": dead_letter.message.data.decode(errors="backslashreplace"),
+    }
 
 
-@topics.command("lag", params=[*SERVER])
+@topics.command("lag", params=[*_SERVER_OPTIONS])
 @click.argument("topic", required=False)
 def show_lag(topic: str | None, **server: str) -> None:
     """Show the lag of consumer groups.
@@ -128,15 +164,16 @@ def show_lag(topic: str | None, **server: str) -> None:
     The lag is the number of messages that a group has not handled yet. Without TOPIC, all topics
     are shown.
     """
+    groups = _ask_server(lambda broker: broker.groups(topic), **server)
     rows = [
-        (group.topic, group.name, *partition, group.members)
-        for group in ask_server(lambda broker: broker.groups(topic), **server)
-        for partition in enumerate(group.behind)
+        (group.topic, group.name, partition, behind, group.members)
+        for group in groups
+        for partition, behind in enumerate(group.behind)
     ]
-    _show(topic, ("partition", "behind", "members"), rows)
+    _print_groups(topic, ("partition", "behind", "members"), rows)
 
 
-@topics.command("groups", params=[*SERVER])
+@topics.command("groups", params=[*_SERVER_OPTIONS])
 @click.argument("topic", required=False)
 def show_groups(topic: str | None, **server: str) -> None:
     """List the consumer groups of TOPIC, or of all topics.
@@ -144,62 +181,41 @@ def show_groups(topic: str | None, **server: str) -> None:
     `behind` is the number of messages that a group has not handled yet, and `idle` the time since
     it has had a member.
     """
-    rows = [
-        (it.topic, it.name, it.members, sum(it.behind), timedelta(seconds=round(it.idle)))
-        for it in ask_server(lambda broker: broker.groups(topic), **server)
-    ]
-    _show(topic, ("members", "behind", "idle"), rows)
+    rows: list[tuple[object, ...]] = []
+    for group in _ask_server(lambda broker: broker.groups(topic), **server):
+        idle = timedelta(seconds=round(group.idle))
+        rows.append((group.topic, group.name, group.members, sum(group.behind), idle))
+    _print_groups(topic, ("members", "behind", "idle"), rows)
 
 
-@topics.command("remove-group", params=[*SERVER])
+@topics.command("remove-group", params=[*_SERVER_OPTIONS])
 @click.argument("topic")
 @click.argument("group")
 def remove_group(topic: str, group: str, **server: str) -> None:
     """Remove a consumer group that has no members, and delete the messages that only it needs."""
-    ask_server(lambda broker: broker.remove_group(topic, group), **server)
+    _ask_server(lambda broker: broker.remove_group(topic, group), **server)
     console.text(f"removed the group {group} of {topic}")
 
 
-def _show(topic: str | None, numbers: tuple[str, ...], rows: list[Any]) -> None:
-    """Print a table. Names are never shortened, because other commands need them."""
-    table = [("topic", "group", *numbers), *([*map(str, row)] for row in rows)]
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    line = "  ".join(map("{{:{}{}}}".format, "<<>>>", widths))
-    none = "there is no consumer group" + (f" of {topic}" if topic else "")
-    console.document("\n".join(line.format(*row) for row in table) if rows else none)
+def _print_groups(
+    topic: str | None, number_headings: tuple[str, ...], rows: Sequence[tuple[object, ...]]
+) -> None:
+    """Print a table whose rows have a topic, a group and some numbers.
 
-
-@click.command
-@click.argument("target", metavar="MODULE[:APP]")
-@level_option
-def worker(target: str) -> int:
-    """Run the agents, tasks and timers of an app.
-
-    APP is the name of an App in the module. It can be left out if the module has only one App.
-
-    \b
-    effactor worker examples.agent -l info
-
-    Ctrl-C or SIGTERM starts a graceful shutdown: the agents finish their current events. A second
-    signal stops the worker at once. If an agent ends for good, the worker stops with status 1.
-    """  # noqa: D301 - \b is click's mark for lines to keep
-    app = _app_of(target)
-    try:
-        with progress(f"{app.id}: events", None) as show:
-            asyncio.run(app.serve(show))
-    except (ConnectionError, PermissionError) as error:  # of the broker, at the start
-        console.error(f"effactor: {error}")
-        return console.FOUND
-    return FINE
-
-
-def _app_of(target: str) -> App:
-    """Return the app that the user named, or the only one of a module."""
-    if ":" in target:
-        found = [load(target)]
-    else:
-        found = [each for each in vars(load_module(target)).values() if isinstance(each, App)]
-    if len(found) != 1 or not isinstance(found[0], App):
-        module = target.partition(":")[0]
-        raise WrongInput(f"{target} must have exactly one App; name the App, such as {module}:app")
-    return found[0]
+    Names are never shortened, because other commands need them.
+    """
+    if not rows:
+        of_topic = f" of {topic}" if topic else ""
+        document(f"there is no consumer group{of_topic}")
+        return
+    table = [["topic", "group", *number_headings]]
+    table += [[str(cell) for cell in row] for row in rows]
+    topic_width, group_width, *number_widths = (
+        max(map(len, column)) for column in zip(*table, strict=True)
+    )
+    lines: list[str] = []
+    for topic_name, group_name, *numbers in table:
+        cells = [topic_name.ljust(topic_width), group_name.ljust(group_width)]
+        cells += map(str.rjust, numbers, number_widths)
+        lines.append("  ".join(cells))
+    document("\n".join(lines))

@@ -724,7 +724,7 @@ def test_a_simulation_is_refused() -> None:
 @pytest.mark.slow
 def test_nothing_of_kafka_is_imported_without_it_and_one_line_says_what_to_install() -> None:
     code = """if True:
-        import asyncio, os, sys, effactor.cli._topics
+        import asyncio, os, sys, effactor.cli._topics, effactor.cli._worker
         from effactor.stream_agents import App
         async def main():
             async with App("a"): pass

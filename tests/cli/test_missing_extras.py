@@ -107,16 +107,22 @@ CASES = [
 ]
 
 
-def commands(group: object = None, path: str = "") -> list[str]:
+def commands() -> list[str]:
     """List all commands and subcommands."""
-    if group is None:
-        modules = {name: import_module(f"effactor.cli.{it[0]}") for name, it in _COMMANDS.items()}
-        found = {name: getattr(it, name.replace("-", "_")) for name, it in modules.items()}
-    elif isinstance(group, click.Group):
-        found = dict(group.commands)
-    else:
-        return [path.strip()]
-    return [each for name, it in found.items() for each in commands(it, f"{path} {name}")]
+    paths: list[str] = []
+    for name, subcommand in _COMMANDS.items():
+        module = import_module(f"effactor.cli.{subcommand.module}")
+        paths += paths_below(name, getattr(module, name.replace("-", "_")))
+    return paths
+
+
+def paths_below(path: str, command: click.Command) -> list[str]:
+    if not isinstance(command, click.Group):
+        return [path]
+    paths: list[str] = []
+    for name, subcommand in command.commands.items():
+        paths += paths_below(f"{path} {name}", subcommand)
+    return paths
 
 
 def hide(monkeypatch: pytest.MonkeyPatch, package: str) -> None:
@@ -159,7 +165,9 @@ def test_a_missing_extra_gives_one_line(
     token = simulate(pure(None)).token
     hide(monkeypatch, module)
     said = shell.effactor(*command.format(token=token).split(), *["--guided"] * ("{" in command))
-    assert (said.status, said.out, said.err.count("\n")) == (2, "", 1), said
+    assert said.status == 2, said
+    assert said.out == "", said
+    assert said.err.count("\n") == 1, said
     assert f"pip install 'effactor[{extra}]'" in said.err
 
 

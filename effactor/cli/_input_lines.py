@@ -1,0 +1,64 @@
+"""`InputLines`: the file of `effactor run --input`."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from effactor.cli._console import (
+    WrongInput,
+)
+from effactor.cli._targets import suggest
+
+
+class InputLines:
+    """The lines of a text, without their ends; sized, and iterable more than once.
+
+    A file is read again each time, so that it may be larger than the memory.
+    """
+
+    def __init__(self, path: str) -> None:
+        """Read and check all lines once.
+
+        Args:
+            path: A file in UTF-8; `-` is the standard input.
+        """
+        self._path = path
+        self._lines_in_memory: list[str] | None = None
+        try:
+            if path == "-":
+                if sys.stdin is None:  # a shell may close it: `effactor ... <&-`
+                    raise WrongInput("cannot read -: the standard input is closed")
+                self._lines_in_memory = list(_decoded(path, sys.stdin.buffer))
+            elif not Path(path).is_file():
+                # A pipe can be read only once.
+                self._lines_in_memory = list(self._read())
+            self._count = sum(1 for _ in self)
+        except FileNotFoundError:
+            neighbors = [file.name for file in Path(path).parent.glob("*")]
+            suggestion = suggest(Path(path).name, neighbors)
+            raise WrongInput(f"there is no file {path}{suggestion}") from None
+        except OSError as error:
+            raise WrongInput(f"cannot read {path}: {error.strerror}") from None
+
+    def __len__(self) -> int:
+        """Count the lines."""
+        return self._count
+
+    def __iter__(self) -> Iterator[str]:
+        """Yield the lines in order."""
+        return self._read() if self._lines_in_memory is None else iter(self._lines_in_memory)
+
+    def _read(self) -> Iterator[str]:
+        with Path(self._path).open("rb") as file:
+            yield from _decoded(self._path, file)
+
+
+def _decoded(path: str, lines: Iterable[bytes]) -> Iterator[str]:
+    for number, line in enumerate(lines, 1):
+        try:
+            text = line.decode("utf-8-sig" if number == 1 else "utf-8")
+        except UnicodeDecodeError as error:
+            raise WrongInput(f"{path}, line {number}: not UTF-8 (byte {error.start + 1})") from None
+        yield text.removesuffix("\n").removesuffix("\r")

@@ -1,0 +1,103 @@
+"""The journal of a durable run as lines and as a diagram, for `effactor runs show`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final, Literal, NamedTuple
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.traces import Trace, TraceRecord
+from effactor_interpreters.durable.events import SUCCEEDED, JournalEvent, Reaction
+from effactor_interpreters.durable.journal import InboxItem
+from effactor_interpreters.storage.values import shown
+
+
+class JournalLine(NamedTuple):
+    """An event, or an item of the inbox, for readers. `--json` prints these fields."""
+
+    at: datetime
+    kind: str
+    key: str
+    text: str
+    value: str
+
+
+def line_of_event(event: JournalEvent) -> JournalLine:
+    """Describe an event of the journal."""
+    what = event.key if event.kind == "end" else event.what
+    # The text of a start or restart already contains its arguments.
+    body = "" if event.kind in {"start", "restart"} else event.body
+    return _line(event.at, event.kind, event.key, what, body)
+
+
+def line_of_inbox_item(item: InboxItem) -> JournalLine:
+    """Describe a signal or a cancellation that no owner has taken yet."""
+    what = f"signal {quoted(item.key)}" if item.kind == "signal" else item.kind
+    return _line(item.at, item.kind, item.key, what, item.body)
+
+
+def _line(at: float, kind: str, key: str, what: str, body: str) -> JournalLine:
+    value = shown(body) if body else ""
+    text = f"{what} -> {value}" if value else what
+    return JournalLine(datetime.fromtimestamp(at, UTC), kind, key, text, value)
+
+
+def trace_of_journal(run: str, events: list[JournalEvent], notes: list[str]) -> Trace:
+    """Make a trace that draws the events of a run as a sequence diagram, with notes at its end."""
+    rows = list(_diagram_rows(run, events))
+    rows += [_DiagramRow("io", run, run, note) for note in notes]
+    records = [
+        TraceRecord(number, row.kind, row.source, row.target, _UnquotedText(row.subject))
+        for number, row in enumerate(rows, 1)
+    ]
+    return Trace(tuple(records))
+
+
+class _UnquotedText(str):
+    """A text without quotes in its repr. A trace shows the repr of each subject."""
+
+    __slots__ = ()
+
+    @override
+    def __repr__(self) -> str:
+        return str(self)
+
+
+class _DiagramRow(NamedTuple):
+    """An arrow of a sequence diagram. One from the run to itself is drawn as a note."""
+
+    kind: Literal["ask", "tell", "reply", "failure", "io"]
+    source: str
+    target: str
+    subject: str
+
+
+# The name of a step that sends a message has the verb, the receiver and the class of the message.
+# Only the receiver may contain spaces.
+_SENDING_STEP: Final = re.compile(r"(?P<verb>ask|tell) (?P<receiver>a new \S+|.+(?= \S+$)).*")
+
+
+def _diagram_rows(run: str, events: list[JournalEvent]) -> Iterator[_DiagramRow]:
+    """Yield arrows for asks and tells, and notes for all other events."""
+    # The name of a step is stored with the earlier event that began the step.
+    step_names_by_position: dict[str, str] = {}
+    for event in events:
+        line = line_of_event(event)
+        name = step_names_by_position.get(event.key, "") if event.kind == "step" else ""
+        sending = _SENDING_STEP.fullmatch(name)
+        if sending is None:
+            yield _DiagramRow("io", run, run, line.text)
+        else:
+            verb, receiver = sending.groups()
+            message = event.what.removeprefix(f"{verb} {receiver} ")
+            yield _DiagramRow("ask" if verb == "ask" else "tell", run, receiver, message)
+            has_succeeded = event.detail == SUCCEEDED
+            yield _DiagramRow("reply" if has_succeeded else "failure", receiver, run, line.value)
+        with suppress(ValueError):  # a damaged journal is shown, too
+            for step in Reaction.loads(event.reaction).begun.values():
+                step_names_by_position[step.position] = step.name

@@ -1,0 +1,64 @@
+"""Show where the user's code has raised an exception, without the frames of libraries."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from traceback import TracebackException, extract_tb
+from typing import Final
+
+import click
+
+from effactor.errors import EffactorError
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users
+
+_LIBRARY_PATHS: Final = (
+    *OWN_FOLDERS,
+    str(Path(asyncio.__file__).parent) + os.sep,
+    str(Path(click.__file__).parent) + os.sep,
+    contextlib.__file__,
+    "<frozen",
+)
+
+
+def users_traceback(error: BaseException) -> str:
+    """Write an exception as Python does, with the frames of the user's code only.
+
+    An exception without any such frame is probably a bug of effactor, and keeps all its frames.
+    An `EffactorError` is raised on purpose, and does not keep them.
+    """
+    traceback = TracebackException.from_exception(error)
+    stacks = [exception.stack for exception in _with_inner_exceptions(traceback)]
+    has_users_frame = any(not _is_library(frame.filename) for stack in stacks for frame in stack)
+    if has_users_frame or isinstance(error, EffactorError):
+        for stack in stacks:
+            stack[:] = [frame for frame in stack if not _is_library(frame.filename)]
+    return "".join(traceback.format()).rstrip()
+
+
+def users_line(error: BaseException) -> str:
+    """Return the line of the user's code that has raised, as ` (shop.py, line 41)`, or nothing."""
+    if isinstance(error, SyntaxError):
+        lines = [(error.filename or "?", error.lineno)]
+    else:
+        frames = extract_tb(error.__traceback__)
+        lines = [(frame.filename, frame.lineno) for frame in frames if is_users(frame.filename)]
+    for file, number in reversed(lines):
+        if not _is_library(file):
+            relative_file = file.removeprefix(f"{Path.cwd()}{os.sep}")
+            return f" ({relative_file}, line {number})"
+    return ""
+
+
+def _is_library(file: str) -> bool:
+    return file.startswith(_LIBRARY_PATHS)
+
+
+def _with_inner_exceptions(exception: TracebackException) -> Iterator[TracebackException]:
+    yield exception
+    for inner in (exception.__cause__, exception.__context__, *(exception.exceptions or ())):
+        if inner is not None:
+            yield from _with_inner_exceptions(inner)
