@@ -88,7 +88,8 @@ def plan(shell: Shell) -> None:
 
 def test_a_program_is_drawn_as_a_tree_and_not_run(shell: Shell) -> None:
     result = shell.effactor("dry-run", "plan:plan")
-    assert (result.status, result.err) == (0, "")
+    assert result.status == 0
+    assert result.err == ""
     assert "ask /inventory Look(sku='tea')" in result.out
     assert "replies 0" in result.out
 
@@ -124,13 +125,15 @@ def test_a_program_that_raises_is_drawn_and_told(shell: Shell) -> None:
 
 def test_a_program_without_an_end_is_given_up(shell: Shell) -> None:
     result = shell.effactor("dry-run", "plan:endless")
-    assert (result.status, result.out) == (1, "")
+    assert result.status == 1
+    assert result.out == ""
     assert "did not end after 10000 steps" in result.err
 
 
 def test_a_function_that_raises_instead_of_making_a_program_is_told(shell: Shell) -> None:
     result = shell.effactor("dry-run", "plan:raises")
-    assert (result.status, result.out) == (1, "")
+    assert result.status == 1
+    assert result.out == ""
     assert result.err.endswith("LookupError: not today\n")
     assert result.err.count("  File ") == 1
 
@@ -138,7 +141,8 @@ def test_a_function_that_raises_instead_of_making_a_program_is_told(shell: Shell
 @pytest.mark.parametrize("name", ["leaves", "leaves_early"])
 def test_a_program_that_ends_the_process_is_told(shell: Shell, name: str) -> None:
     result = shell.effactor("dry-run", f"plan:{name}")
-    assert (result.status, result.out) == (1, "")
+    assert result.status == 1
+    assert result.out == ""
     assert result.err.endswith("SystemExit: 0\n")
 
 
@@ -153,6 +157,7 @@ def test_a_program_that_ends_the_process_is_told(shell: Shell, name: str) -> Non
 )
 def test_wrong_input(shell: Shell, arguments: tuple[str, ...], line: str) -> None:
     result = shell.effactor("dry-run", *arguments)
-    assert (result.status, result.out) == (2, "")
+    assert result.status == 2
+    assert result.out == ""
     assert result.err.startswith(line)
     assert result.err.count("\n") == 1

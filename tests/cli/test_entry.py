@@ -43,7 +43,8 @@ def started(shell: Shell, *arguments: str) -> subprocess.CompletedProcess[str]:
 def test_python_m_effactor_runs_a_module_of_the_current_folder(shell: Shell) -> None:
     shell.write("greeting.py", GREETING)
     result = started(shell, "-m", "effactor", "run", "greeting:hello", "--log", "info")
-    assert (result.returncode, result.stdout) == (0, "hello\n")
+    assert result.returncode == 0
+    assert result.stdout == "hello\n"
     assert "INFO effactor.program: a greeting" in result.stderr
     quiet = started(shell, "-m", "effactor", "run", "greeting:hello")
     assert "a greeting" not in quiet.stderr
@@ -60,7 +61,8 @@ def test_the_console_script_finds_modules_of_the_current_folder(shell: Shell) ->
         "from effactor.__main__ import main; sys.exit(main())"
     )
     result = started(shell, "-c", script)
-    assert (result.returncode, result.stdout) == (0, "hello\n")
+    assert result.returncode == 0
+    assert result.stdout == "hello\n"
 
 
 @pytest.mark.slow
@@ -69,7 +71,8 @@ def test_files_of_the_current_folder_hide_no_installed_module(shell: Shell) -> N
         shell.write(f"{name}.py", HIDING)
     shell.write("fine.py", "def scenario(sim): ...")
     result = started(shell, "-m", "effactor", "simulate", "fine:scenario", "--jobs", "2")
-    assert (result.returncode, result.stderr) == (0, "")
+    assert result.returncode == 0
+    assert result.stderr == ""
     assert result.stdout.startswith("fine:scenario: no failure")
 
 
@@ -121,7 +124,8 @@ def test_an_output_that_takes_nothing_is_told_in_one_line(
     shell.write("printing.py", PRINTING)
     with stdout() as output, redirect_stdout(output):
         result = shell.effactor(*arguments.split())
-    assert (result.status, result.err) == (2, f"effactor: cannot write to stdout: {why}\n")
+    assert result.status == 2
+    assert result.err == f"effactor: cannot write to stdout: {why}\n"
 
 
 NAMES = """
@@ -154,7 +158,8 @@ def test_names_are_printed_in_any_encoding_and_no_terminal_obeys_them(
     written = BytesIO()
     with redirect_stdout(TextIOWrapper(written, encoding="latin-1")):
         result = shell.effactor(*target.split())
-        assert (result.status, result.err) == (0, "")
+        assert result.status == 0
+        assert result.err == ""
         assert b" [31m caf\xe9 \\u2192" in written.getvalue()
         assert b"\x1b" not in written.getvalue()
 
@@ -182,7 +187,8 @@ def test_without_the_extra_it_says_what_to_install(shell: Shell) -> None:
 def test_ctrl_c_ends_with_130(shell: Shell) -> None:
     shell.write("slow.py", "raise KeyboardInterrupt")
     result = shell.effactor("run", "slow:work")
-    assert (result.status, result.out) == (130, "")
+    assert result.status == 130
+    assert result.out == ""
     assert result.err.strip() == "effactor: interrupted"
 
 

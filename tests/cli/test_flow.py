@@ -37,13 +37,16 @@ def agents(shell: Shell) -> None:
 
 def test_a_good_flow_is_fine(shell: Shell) -> None:
     result = shell.effactor("flow", "validate", "good.yaml", "--registry", "staff")
-    assert (result.status, result.out, result.err) == (0, "good.yaml: no problems\n", "")
+    assert result.status == 0
+    assert result.out == "good.yaml: no problems\n"
+    assert result.err == ""
 
 
 def test_a_file_may_begin_with_a_byte_order_mark(shell: Shell) -> None:
     shell.write("marked.json", '\ufeff{"flow": "Writer"}')
     result = shell.effactor("flow", "validate", "marked.json", "--registry", "staff")
-    assert (result.status, result.out) == (0, "marked.json: no problems\n")
+    assert result.status == 0
+    assert result.out == "marked.json: no problems\n"
 
 
 def test_wrong_types_and_names_are_found_without_running_it(shell: Shell) -> None:
@@ -98,7 +101,8 @@ def test_without_a_registry_the_option_is_named(shell: Shell) -> None:
 
 def test_alone_it_prints_its_help(shell: Shell) -> None:
     result = shell.effactor("flow")
-    assert (result.status, result.err) == (0, "")
+    assert result.status == 0
+    assert result.err == ""
     assert "\n  validate  Check a flow without running it.\n" in result.out
 
 
@@ -120,4 +124,6 @@ def test_wrong_input_is_one_line(shell: Shell) -> None:
         ("draw", "names.yaml", "--registry", "staff"),
     ):
         result = shell.effactor("flow", *arguments)
-        assert (result.status, result.out, result.err.count("\n")) == (2, "", 1)
+        assert result.status == 2
+        assert result.out == ""
+        assert result.err.count("\n") == 1

@@ -98,7 +98,9 @@ def work(shell: Shell) -> None:
 )
 def test_the_answer_is_printed(shell: Shell, name: str, said: str) -> None:
     result = shell.effactor("run", f"work:{name}")
-    assert (result.status, result.out, result.err) == (0, said, "")
+    assert result.status == 0
+    assert result.out == said
+    assert result.err == ""
 
 
 def test_outcomes_are_counted_and_noted(shell: Shell) -> None:
@@ -161,16 +163,15 @@ def test_the_input_may_be_the_standard_input(shell: Shell, monkeypatch: pytest.M
     assert json.loads(result.out)["outcomes"] == {"x": 2}
     monkeypatch.setattr(sys, "stdin", None)  # as Python has it when a shell has closed it
     result = shell.effactor("run", "work:plain_generator", "--input", "-")
-    assert (result.status, result.err) == (
-        2,
-        "effactor: cannot read -: the standard input is closed\n",
-    )
+    assert result.status == 2
+    assert result.err == "effactor: cannot read -: the standard input is closed\n"
 
 
 def test_a_failure_is_told_with_the_users_lines_only(shell: Shell) -> None:
     result = shell.effactor("run", "work:dying")
     lines = result.err.splitlines()
-    assert (result.status, result.out) == (1, "")
+    assert result.status == 1
+    assert result.out == ""
     assert "ZeroDivisionError: oops" in lines
     assert [line.split(", in ")[1] for line in lines if ", in " in line] == ["dying", "helper"]
     failed = shell.effactor("run", "work:failing")
@@ -181,7 +182,8 @@ def test_a_failure_is_told_with_the_users_lines_only(shell: Shell) -> None:
 def test_an_exception_says_how_far_the_run_came(shell: Shell) -> None:
     shell.write("in.txt", "a\na\nraise\na\n")
     result = shell.effactor("run", "work:outcomes", "--input", "in.txt")
-    assert (result.status, result.out) == (1, "")
+    assert result.status == 1
+    assert result.out == ""
     assert "RuntimeError: line 3 is odd" in result.err
     assert result.err.endswith("effactor: stopped after 2 of 4: 2 aa\n")
 
@@ -197,5 +199,6 @@ def test_a_program_may_end_the_process_but_says_how_far_it_came(shell: Shell) ->
 def test_ctrl_c_ends_with_130_and_says_how_far_the_run_came(shell: Shell) -> None:
     shell.write("in.txt", "a\ninterrupt\na\n")
     result = shell.effactor("run", "work:outcomes", "--input", "in.txt")
-    assert (result.status, result.out) == (130, "")
+    assert result.status == 130
+    assert result.out == ""
     assert result.err == "effactor: interrupted after 1 of 3: 1 aa\n"

@@ -112,7 +112,8 @@ def shop(shell: Shell) -> Shell:
 
 def lines(shell: Shell, command: str, *more: str, status: int = 0) -> list[str]:
     said = shell.effactor("runs", *command.split(), *more)
-    assert (said.status, said.err) == (status, "")
+    assert said.status == status
+    assert said.err == ""
     return [" ".join(line.split()) for line in TIME.sub("TIME", said.out).splitlines()]
 
 
@@ -133,7 +134,8 @@ def test_list_has_a_line_for_each_run(shop: Shell) -> None:
     ]
     assert lines(shop, "list shop.db --state stuck") == ["no runs"]
     [run] = data(shop, "list shop.db --state running")
-    assert (run["id"], run["waits"]) == ("waiting", ["signal 'approved'"])
+    assert run["id"] == "waiting"
+    assert run["waits"] == ["signal 'approved'"]
     assert run["started"].endswith("+00:00")
 
 
@@ -152,7 +154,8 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
     assert lines(shop, "show shop.db declined")[-1] == "failed: Declined: too much"
     run = data(shop, "show shop.db waiting")
     assert [each["kind"] for each in run["events"]] == ["start", "step", "step"]
-    assert (run["state"], run["inbox"][0]["value"]) == ("running", "'hello'")
+    assert run["state"] == "running"
+    assert run["inbox"][0]["value"] == "'hello'"
     assert json.loads(lines(shop, "show shop.db waiting --format json")[0]) == run
     assert "purchases" not in sys.modules
 
@@ -240,7 +243,8 @@ def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
     shop.write(
         "purchases.py", ORDERS.replace("Receipt", "Bill") + "OLD = {'purchases.Receipt': Bill}"
     )
-    renames, shared = "--renames purchases:OLD", "--shared purchases:CLIENTS"
+    renames = "--renames purchases:OLD"
+    shared = "--shared purchases:CLIENTS"
     assert len(data(shop, f"check shop.db purchases {shared}", status=1)) == 2
     assert len(data(shop, f"check shop.db purchases {renames}", status=1)) == 1
     assert data(shop, f"check shop.db purchases {renames} {shared}") == []
@@ -278,7 +282,9 @@ def test_prune_deletes_the_old_replies_in_postgres(
     assert postgres_server.sql(all_, postgres_url) == young
     for wrong in f"{postgres_url}x", postgres_url.replace("//", "/"):
         said = shell.effactor("runs", *prune.split(), wrong)
-        assert (said.status, said.err.count("\n"), "sesame" in said.err) == (2, 1, False)
+        assert said.status == 2
+        assert said.err.count("\n") == 1
+        assert ("sesame" in said.err) is False
 
 
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
@@ -304,7 +310,8 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
     with closing(sqlite3.connect("shop.db", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         locked = shop.effactor("runs", "cancel", "shop.db", "waiting")
-    assert (locked.status, locked.err.count("\n")) == (2, 1)
+    assert locked.status == 2
+    assert locked.err.count("\n") == 1
     assert "another process has locked it" in locked.err
     for command, error in {
         "": "missing command",
@@ -328,7 +335,9 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
         "check shop.db purchases --renames purchases:Card": "renames must be a mapping",
     }.items():
         said = shop.effactor("runs", *command.split())
-        assert (said.status, said.out, said.err.count("\n")) == (2, "", 1), command
+        assert said.status == 2, command
+        assert said.out == "", command
+        assert said.err.count("\n") == 1, command
         assert error in said.err
     assert not (shop.folder / "missing.db").exists()
     assert not (shop.folder / "empty.db").read_bytes()

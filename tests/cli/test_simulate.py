@@ -78,7 +78,8 @@ def token_in(text: str) -> str:
 
 def test_a_failure_is_told_with_the_command_that_replays_it(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:race", "--schedules", "50")
-    assert (result.status, result.err) == (1, "")
+    assert result.status == 1
+    assert result.err == ""
     assert result.out.startswith("Violation: 'b is last' must always hold")
     assert "of 50 (strategy portfolio, seed 0)" in result.out
     again = shell.effactor("replay", "race:race", token_in(result.out))
@@ -114,7 +115,8 @@ def test_trace_lists_everything_that_happened(shell: Shell) -> None:
 
 def test_a_verdict_carries_its_numbers(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:fine", "--schedules", "40", "--strategy", "random")
-    assert (result.status, result.err) == (0, "")
+    assert result.status == 0
+    assert result.err == ""
     assert result.out.startswith("race:fine: no failure in 40 runs\n")
     assert "random, seed 0" in result.out
     assert "times: b is first" in result.out
@@ -172,7 +174,8 @@ def test_json_says_what_a_script_needs(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:race", "--seed", "3", "--json")
     document = json.loads(result.out)
     assert result.status == 1
-    assert (document["ok"], document["seed"]) == (False, 3)
+    assert document["ok"] is False
+    assert document["seed"] == 3
     assert document["failure"]["type"] == "Violation"
     assert document["failure"]["deviations"]
     again = shell.effactor("replay", "race:race", document["failure"]["token"])
@@ -250,10 +253,12 @@ LEAVING = """
 def test_a_scenario_that_ends_the_process_fails(shell: Shell, scenario: str, said: str) -> None:
     shell.write("leaving.py", LEAVING)
     result = shell.effactor("simulate", f"leaving:{scenario}", "--schedules", "9")
-    assert (result.status, result.err) == (1, "")
+    assert result.status == 1
+    assert result.err == ""
     assert result.out.startswith(said)
     again = shell.effactor("replay", *result.out.split()[-2:])
-    assert (again.status, again.err) == (1, "")
+    assert again.status == 1
+    assert again.err == ""
 
 
 def test_time_decides_when_timers_may_fire(shell: Shell) -> None:
@@ -273,14 +278,16 @@ def test_progress_goes_to_a_terminal_and_only_there(
 
 def test_ctrl_c_ends_with_130(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:interrupted", "--schedules", "9")
-    assert (result.status, result.out) == (130, "")
+    assert result.status == 130
+    assert result.out == ""
     assert result.err == "effactor: interrupted after 0 of 9 schedules\n"
 
 
 @pytest.mark.slow
 def test_the_other_arguments_of_explore_are_options_too(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:fine", "--strategy", "pct(2)", "--budget", "60")
-    assert (result.status, result.err) == (0, "")
+    assert result.status == 0
+    assert result.err == ""
     assert "pct(2), seed 0" in result.out
     result = shell.effactor("simulate", "race:fine", "--max-steps", "2")
     assert result.status == 1

@@ -45,7 +45,8 @@ def test_lag_shows_what_each_group_has_not_handled(shell: Shell, redis_server: R
 
 
 def test_groups_are_listed_and_removed(shell: Shell, redis_server: RedisServer) -> None:
-    name, where = "shop-" + "a.long.name." * 10, ("--broker", redis_server.url, "--prefix", "old:")
+    name = "shop-" + "a.long.name." * 10
+    where = ("--broker", redis_server.url, "--prefix", "old:")
 
     async def leave_two_messages() -> None:
         async with ActorSystem(broker=RedisBroker(redis_server.url, prefix="old:")) as system:
@@ -60,13 +61,15 @@ def test_groups_are_listed_and_removed(shell: Shell, redis_server: RedisServer) 
     assert rows == [["topic", "group", "members", "behind"], ["numbers", name, "0", "2"]]
     assert shell.effactor("topics", "remove-group", "numbers", name, *where).status == 0
     again = shell.effactor("topics", "remove-group", "numbers", name, *where)
-    assert (again.status, "has no group" in again.err) == (2, True)
+    assert again.status == 2
+    assert "has no group" in again.err
     assert shell.effactor("topics", "groups", *where).out == "there is no consumer group\n"
 
 
 def test_a_server_that_is_not_there_is_named_without_its_password(shell: Shell) -> None:
     result = shell.effactor("topics", "lag", "--broker", "redis://user:secret@127.0.0.1:1")
-    assert (result.status, result.out) == (2, "")
+    assert result.status == 2
+    assert result.out == ""
     assert "127.0.0.1:1" in result.err
     assert "secret" not in result.err
 
@@ -88,10 +91,14 @@ def test_dead_letters_are_listed_sent_again_and_dropped(
 
     assert asyncio.run(first(int, "one", "two", 3)) == 3
     one, two = json.loads(command("list", "numbers", "--json").out)
-    assert (one["group"], one["key"], one["type"], one["message"]) == ("all", "ada", "str", '"one"')
+    assert one["group"] == "all"
+    assert one["key"] == "ada"
+    assert one["type"] == "str"
+    assert one["message"] == '"one"'
     assert command("list", "--group", "others").out == "no dead letters\n"
     refused = command("drop")
-    assert (refused.status, "--all" in refused.err) == (2, True)
+    assert refused.status == 2
+    assert "--all" in refused.err
     (line,) = command("drop", one["id"]).out.splitlines()
     assert one["reason"] in line
     assert json.loads(command("resend", "--json").out) == [two]

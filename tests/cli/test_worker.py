@@ -38,7 +38,9 @@ WORK = """
 def test_a_worker_ends_after_the_event_that_it_handles(shell: Shell, target: str) -> None:
     shell.write("sums.py", WORK)
     result = shell.effactor("worker", target, "-l", "error")
-    assert (result.status, result.out, result.err) == (0, "handled 1\n2\nhandled 2\n", "")
+    assert result.status == 0
+    assert result.out == "handled 1\n2\nhandled 2\n"
+    assert result.err == ""
 
 
 def test_a_second_signal_ends_what_does_not_end(shell: Shell) -> None:
@@ -51,7 +53,8 @@ async def ends_at_once():
     loop.call_later(1, signal.raise_signal, signal.SIGINT)
 """)
     result = shell.effactor("worker", "sums", "-l", "error")
-    assert (result.status, result.out) == (130, "handled 1\n2\n")
+    assert result.status == 130
+    assert result.out == "handled 1\n2\n"
     assert result.err.strip() == "effactor: interrupted"
 
 
@@ -76,7 +79,8 @@ def test_a_broker_that_cannot_connect_gives_one_line(shell: Shell) -> None:
     """
     shell.write("alone.py", code)
     result = shell.effactor("worker", "alone")
-    assert (result.status, result.err.strip()) == (1, "effactor: no answer")
+    assert result.status == 1
+    assert result.err.strip() == "effactor: no answer"
 
 
 BROKEN = """

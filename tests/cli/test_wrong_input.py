@@ -138,7 +138,8 @@ def test_wrong_input_gets_one_line_and_exit_status_2(
 ) -> None:
     result = shell.effactor(*arguments.split())
     assert result.err.startswith(line)
-    assert (result.status, result.out) == (2, "")
+    assert result.status == 2
+    assert result.out == ""
     assert result.err.count("\n") == 1
 
 

@@ -15,7 +15,8 @@ from effactor.flow import Continue, Done, Flow, agent, loop, pure, race
 if TYPE_CHECKING:
     from worlds import World
 
-a, b = agent(Job("a")), agent(Job("b", 1))
+a = agent(Job("a"))
+b = agent(Job("b", 1))
 side = agent(Job("side", 3))
 hangs = agent(Job("hangs", math.inf))
 fails = agent(Job("fails", error=ValueError("boom")))

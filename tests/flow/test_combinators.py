@@ -34,7 +34,9 @@ from effactor.flow import (
     zip_all,
 )
 
-a, b, c = agent(Job("a")), agent(Job("b")), agent(Job("c"))
+a = agent(Job("a"))
+b = agent(Job("b"))
+c = agent(Job("c"))
 boom = ValueError("boom")
 fails = agent(Job("fails", error=boom))
 

@@ -78,7 +78,8 @@ def test_each_task_of_a_followed_flow_has_one_start_and_one_end_w32(
 
 
 def test_every_node_is_executed_when_the_flow_is_followed_w32(world: World) -> None:
-    a, b = agent(Job("a")), agent(Job("b"))
+    a = agent(Job("a"))
+    b = agent(Job("b"))
 
     def done(given: tuple[Any, Any]) -> tuple[Done[Any], Any]:
         return Done(given[0]), given[1]

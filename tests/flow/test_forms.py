@@ -182,7 +182,8 @@ class Clerk:
 
 
 def test_a_method_is_found_again_by_the_name_that_it_was_given() -> None:
-    clerk, comma = Clerk(), ", "
+    clerk = Clerk()
+    comma = ", "
     names = Registry(write=clerk.write, read=Clerk.read, join=comma.join)
     flow = pure(clerk.write).map(Clerk.read).map(comma.join)
     assert to_dict(flow, names)["flow"] == [{"pure": "write"}, {"map": "read"}, {"map": "join"}]
@@ -241,7 +242,8 @@ def made_in(home: str, name: str) -> Any:
 
 
 def test_two_flows_of_one_name_are_never_confused() -> None:
-    one, other = agent(F), agent(G)
+    one = agent(F)
+    other = agent(G)
     names = Registry(module("here", article=one), module("there", article=other))
     with pytest.raises(BadFlow, match="'article' is ambiguous: write 'here:article' or 'there:"):
         from_dict({"flow": "article"}, names)
@@ -253,7 +255,8 @@ def test_two_flows_of_one_name_are_never_confused() -> None:
 
 
 def test_a_package_gives_what_it_takes_from_its_own_modules() -> None:
-    search, parse = made_in("shop.agents.search", "Search"), made_in("json", "Parse")
+    search = made_in("shop.agents.search", "Search")
+    parse = made_in("json", "Parse")
     names = Registry(module("shop.agents", Search=search, Parse=parse))
     assert from_dict({"flow": "Search"}, names) == agent(search)
     assert names.name_of(search) == "Search"
@@ -262,7 +265,8 @@ def test_a_package_gives_what_it_takes_from_its_own_modules() -> None:
 
 
 def test_a_module_gives_what_its_all_names_and_nothing_else() -> None:
-    parse, secret = made_in("json", "Parse"), made_in("shop", "Secret")
+    parse = made_in("json", "Parse")
+    secret = made_in("shop", "Secret")
     names = Registry(module("shop", Reader=parse, Secret=secret, __all__=["Reader", "Gone"]))
     assert from_dict({"flow": "Reader"}, names) == agent(parse)
     assert from_dict(to_dict(agent(parse), names), names) == agent(parse)
@@ -278,7 +282,8 @@ def test_a_decorated_function_is_not_the_one_inside() -> None:
         return value
 
     for each in (plain, loud):
-        each.__module__, each.__qualname__ = "shop", "plain"
+        each.__module__ = "shop"
+        each.__qualname__ = "plain"
     names = Registry(module("shop", plain=plain, loud=loud))
     for each, name in ((plain, "plain"), (loud, "loud")):
         assert to_dict(pure(each), names)["flow"] == {"pure": name}
@@ -309,7 +314,8 @@ def test_names_that_every_registry_holds_yield_to_those_of_the_user() -> None:
 
     module: Any = ModuleType("shop")
     module.result = result  # mixtures of agents have one of that name
-    result.__module__, result.__qualname__ = "shop", "result"
+    result.__module__ = "shop"
+    result.__qualname__ = "result"
     for names in (Registry(module), Registry(Registry(), module)):
         assert from_dict({"flow": {"pure": "result"}}, names) == pure(module.result)
         assert to_dict(pure(module.result), names)["flow"] == {"pure": "result"}
