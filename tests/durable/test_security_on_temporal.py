@@ -21,13 +21,13 @@ from temporalio.exceptions import ActivityError
 from temporalio.worker import Worker
 from typing_extensions import override
 
-from effactor import ActorSystem, Do, Succeeded, free_call, free_signal, program
+from effactor import Do, Succeeded, free_call, free_signal, program
 from effactor.errors import RunStuck
 from effactor.programs import step_key
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -76,7 +76,7 @@ class Forger:
 
 async def forge(shop: Engine, key: str, name: str) -> str:
     """Schedule the step `pay(5)` from a foreign workflow, with *name* in the place of "pay"."""
-    values = system_of(ActorSystem()).values
+    values = Values()
     step = StepCodec(Programs("test", [paying], values)).dumps(free_call(pay, 5))
     arguments = shop.where.rpartition("/")[2], key, step.replace(":pay", f":{name}")
     client = await connected(shop.where)
@@ -108,7 +108,7 @@ async def test_an_outcome_can_be_forged(shop: Engine) -> None:
         await durable.start(main(), id=shop.id)
         await shop.waits(durable, "call slow")
         step = client.get_async_activity_handle(workflow_id=shop.id, run_id=None, activity_id="0")
-        forged = system_of(ActorSystem()).values.dumps_exit(Succeeded("forged"))
+        forged = Values().dumps_exit(Succeeded("forged"))
         await step.complete(json.loads(forged))
         assert await ticking(durable.result(shop.id)) == "forged"
 

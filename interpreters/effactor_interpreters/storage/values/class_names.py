@@ -45,12 +45,12 @@ class ClassNames:
         self._classes_by_name: dict[str, type[Any]] = {}
         self._names: WeakKeyDictionary[type[Any], str | None] = WeakKeyDictionary()
 
-    def short_name(self, cls: type[Any]) -> str:
+    def short_name(self, cls: Any) -> str:
         """Return the name of a class in digests: without its module, and as before any rename."""
         cls = origin_of(cls)
         return self._original_names.get(cls) or str(cls.__name__)
 
-    def stored_name(self, cls: type[Any]) -> str | None:
+    def stored_name(self, cls: Any) -> str | None:
         """Return a name under which the class is found again; None if it has none."""
         cls = origin_of(cls)
         if cls in self._names:
@@ -70,7 +70,7 @@ class ClassNames:
                 return name
         return None
 
-    def find(self, name: str) -> type[Any]:
+    def find(self, name: str) -> Any:
         """Return the class of a name, or raise `MissingClass`."""
         cls = self._classes_by_name.get(name) or self._look_up(name)
         if cls is None:
