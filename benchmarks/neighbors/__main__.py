@@ -11,11 +11,12 @@ from benchmarks.measuring import FULL, MICRO, QUICK
 from benchmarks.neighbors import TABLES
 from benchmarks.neighbors.scenes import FEW, MANY, Cost, measure
 
-DOCS_TABLE = Path(__file__).parents[2] / "docs/production/neighbors.csv"
+PAGE = Path(__file__).parents[2] / "docs/production/performance.md"
+HEADER = f"| operation | neighbors | µs with {FEW} | µs with {MANY:,} | ratio |"
 
 
 def main() -> None:
-    """Measure the operations, and print a line of CSV for each."""
+    """Measure the operations, and print a row of Markdown for each."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.neighbors", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", default="", help="a part of the names of the rows' functions")
@@ -26,8 +27,8 @@ def main() -> None:
     # Else each collection spends longer on the imported modules than on the measured objects.
     gc.collect()
     gc.freeze()
-    lines = [f'operation,neighbors,µs with {FEW},"µs with {MANY:,}",ratio']
-    print(lines[0])
+    lines = [HEADER, "|---|---|---|---|---|"]
+    print(*lines, sep="\n")
     for table in TABLES:
         for operation in table.operations:
             if options.only in operation.prepare.__name__:
@@ -35,7 +36,14 @@ def main() -> None:
                 print(line, flush=True)
                 lines.append(line)
     if options.write:
-        DOCS_TABLE.write_text("\n".join(lines) + "\n", "utf-8")
+        _replace_table(lines)
+
+
+def _replace_table(lines: list[str]) -> None:
+    page = PAGE.read_text("utf-8")
+    begin = page.index(HEADER)
+    end = page.index("\n\n", begin)
+    PAGE.write_text(page[:begin] + "\n".join(lines) + page[end:], "utf-8")
 
 
 def _line(cost: Cost) -> str:
@@ -43,8 +51,8 @@ def _line(cost: Cost) -> str:
     ratio = f"{cost.ratio:.1f}"
     if operation.reason:
         ratio = f"{ratio}: {operation.reason}"
-    times = f"{cost.with_few * MICRO:.1f},{cost.with_many * MICRO:.1f}"
-    return f'"{operation.name}","{operation.neighbors}",{times},"{ratio}"'
+    times = f"{cost.with_few * MICRO:,.1f} | {cost.with_many * MICRO:,.1f}"
+    return f"| {operation.name} | {operation.neighbors} | {times} | {ratio} |"
 
 
 if __name__ == "__main__":

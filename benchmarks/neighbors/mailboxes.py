@@ -107,12 +107,12 @@ async def tell_and_be_rejected(scene: Scene) -> Step:
     return await tell_when_full(scene, MemoryMailbox(scene.size, "reject"))
 
 
-@table.row("the same with a time to live", "messages")
+@table.row("`tell` to a full mailbox with a time to live", "messages")
 async def tell_and_be_rejected_with_a_time_to_live(scene: Scene) -> Step:
     return await tell_when_full(scene, MemoryMailbox(scene.size, "reject", time_to_live=HOUR))
 
 
-@table.row("the same with `ThreadedMailbox`, from a thread", "messages", for_each=True)
+@table.row("`tell` to a full `ThreadedMailbox` from a thread", "messages", for_each=True)
 async def tell_from_a_thread_and_be_rejected(scene: Scene) -> Step:
     ref = await busy_actor(scene, ThreadedMailbox(scene.size))
 
@@ -135,7 +135,7 @@ async def tell_and_drop_the_oldest(scene: Scene) -> Step:
     return await tell_when_full(scene, MemoryMailbox(scene.size, "drop_oldest"))
 
 
-@table.row("the same by priority", "messages")
+@table.row("`tell` to a full mailbox that drops by priority", "messages")
 async def tell_and_drop_the_oldest_by_priority(scene: Scene) -> Step:
     return await tell_when_full(scene, MemoryMailbox(scene.size, "drop_oldest", "priority"))
 
@@ -159,17 +159,17 @@ async def cancel_an_ask_in_the_mailbox(scene: Scene) -> Step:
     return await cancel_an_ask(scene, await busy_actor(scene))
 
 
-@table.row("the same in a full mailbox", "waiting askers")
+@table.row("`ask` of a full mailbox, canceled", "waiting askers")
 async def cancel_an_ask_in_a_full_mailbox(scene: Scene) -> Step:
     return await cancel_an_ask(scene, await busy_actor(scene, MemoryMailbox(scene.size // 2)))
 
 
-@table.row("the same by priority", "waiting askers")
+@table.row("`ask` by priority, canceled", "waiting askers")
 async def cancel_an_ask_by_priority(scene: Scene) -> Step:
     return await cancel_an_ask(scene, await busy_actor(scene, MemoryMailbox(order="priority")))
 
 
-@table.row("the same in the stash", "stashed messages")
+@table.row("a stashed `ask`, canceled", "stashed messages")
 async def cancel_a_stashed_ask(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet)
     return await cancel_an_ask(scene, ref, Inside(lambda _: stash()))

@@ -196,7 +196,11 @@ async def interrupt_a_put(scene: Scene) -> Step:
     return await interrupt_a_put_into(scene, Queue[int](scene.size))
 
 
-@table.row("the same by priority", "items", reason="the item is taken out of a heap")
+@table.row(
+    "`Queue.put` by priority, interrupted as it gets room",
+    "items",
+    reason="the item is taken out of a heap",
+)
 async def interrupt_a_put_by_priority(scene: Scene) -> Step:
     return await interrupt_a_put_into(scene, Queue[int](scene.size, "priority"))
 

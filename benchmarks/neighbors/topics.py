@@ -102,7 +102,7 @@ async def subscribe_among_subscribers(scene: Scene) -> Step:
     return lambda: scene.system.run_free(program)
 
 
-@table.row("the same", "subscriptions of the actor")
+@table.row("`free_subscribe`, `free_unsubscribe`", "subscriptions of the actor")
 async def subscribe_among_subscriptions(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet)
     for number in range(scene.size):
@@ -111,20 +111,24 @@ async def subscribe_among_subscriptions(scene: Scene) -> Step:
     return lambda: scene.system.run_free(program)
 
 
-@table.row("the same and `publish`", "topics")
+@table.row("`publish` to a new subscriber", "topics")
 async def subscribe_and_publish_among_topics(scene: Scene) -> Step:
     await topics_with_subscribers(scene)
     return await subscribe_and_publish(scene)
 
 
-@table.row("the same", "subscriptions by `Prefix`")
+@table.row("`publish` to a new subscriber", "subscriptions by `Prefix`")
 async def subscribe_and_publish_among_prefixes(scene: Scene) -> Step:
     for number in range(scene.size):
         await subscriber(scene, Subscription(Prefix(f"room.{number}.")))
     return await subscribe_and_publish(scene)
 
 
-@table.row("the same", "subscriptions by a function", reason="each function must be called")
+@table.row(
+    "`publish` to a new subscriber",
+    "subscriptions by a function",
+    reason="each function must be called",
+)
 async def subscribe_and_publish_among_functions(scene: Scene) -> Step:
     for _ in range(scene.size):
         await subscriber(scene, Subscription(str.isdigit))
@@ -162,13 +166,15 @@ async def publish_to_a_group_among_topics(scene: Scene) -> Step:
     return publish_and_read(scene, Subscription(NEWS, group="readers"), NEWS)
 
 
-@table.row("the same", "partitions", reason="a member compares the leases of all partitions")
+@table.row(
+    "a message for a group", "partitions", reason="a member compares the leases of all partitions"
+)
 async def publish_to_a_group_among_partitions(scene: Scene) -> Step:
     news = topic("news", int, partitions=scene.size)
     return publish_and_read(scene, Subscription(news, group="readers"), news)
 
 
-@table.row("the same", "members")
+@table.row("a message for a group", "members")
 async def publish_to_a_group_among_members(scene: Scene) -> Step:
     handled: asyncio.Queue[int] = asyncio.Queue()
 
@@ -187,7 +193,7 @@ async def publish_to_a_group_among_members(scene: Scene) -> Step:
 
 
 @table.row(
-    "the same",
+    "a message for a group",
     "messages that another group has not read",
     broker=lambda size: MemoryBroker(capacity=size, overflow="drop_oldest"),
 )
@@ -198,7 +204,7 @@ async def publish_to_a_group_ahead_of_another(scene: Scene) -> Step:
     return publish_and_read(scene, Subscription(NEWS, group="readers"), NEWS)
 
 
-@table.row("the same", "waiting publishers", broker=lambda _: MemoryBroker(capacity=1))
+@table.row("a message for a group", "waiting publishers", broker=lambda _: MemoryBroker(capacity=1))
 async def publish_behind_publishers(scene: Scene) -> Step:
     messages = aiter(scene.system.messages(Subscription(NEWS, group="readers")))
     for number in range(scene.size):
