@@ -217,10 +217,10 @@ async def ask_a_new_child(scene: Scene) -> Step:
     return lambda: parent.ask(Inside(lambda context: context.ask(Puppet, 0)))
 
 
-@table.row("`context.children`", "children", for_each=True)
-async def list_the_children(scene: Scene) -> Step:
+@table.row("`context.children.get`", "children")
+async def find_a_child(scene: Scene) -> Step:
     parent = await parent_of_many(scene)
-    return lambda: parent.ask(Inside(lambda context: len(context.children)))
+    return lambda: parent.ask(Inside(lambda context: context.children.get("Puppet#1")))
 
 
 @table.row("`context.traverse`", "children", for_each=True)
@@ -263,7 +263,7 @@ async def restart_all(scene: Scene) -> Step:
 
     async def step() -> None:
         await crash(children[0])
-        await children[-1].ask(0)
+        await children[-1].ask_nowait(0)  # its turn comes after those of its siblings
 
     return step
 

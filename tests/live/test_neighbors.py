@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
+import pickle
 import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -15,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.neighbors import TABLES
-from benchmarks.neighbors.scenes import HOUR, Count, Operation, Puppet, Scene, Step
+from benchmarks.neighbors.scenes import HOUR, Count, Inside, Operation, Puppet, Scene, Step
 from effactor import ActorSystem, MailboxFull, ThreadedMailbox
-from effactor.actors import CancellationToken, SendOptions
+from effactor.actors import ActorContext, CancellationToken, SendOptions
 from effactor.topics import Prefix, Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.subscription_index import SubscriptionIndex
@@ -156,6 +157,24 @@ async def test_an_item_reaches_a_consumer_when_those_woken_for_it_are_canceled(
         taken = [reader.result() for reader in readers if reader.done() and not reader.cancelled()]
         readers[-1].cancel()
         assert taken == [1]
+
+
+async def test_the_children_that_a_handler_has_read_do_not_change(system: ActorSystem) -> None:
+    async def read_and_change(context: ActorContext) -> None:
+        first = await context.spawn(Puppet, "first")
+        one_child = context.children
+        for _ in one_child:
+            await context.spawn(Puppet, "second")
+        two_children = context.children
+        await first.stop()
+        await first.join()
+        assert one_child == {"first": first}
+        assert list(two_children) == ["first", "second"]
+        assert list(context.children) == ["second"]
+        assert pickle.loads(pickle.dumps(one_child)) == {"first": first}
+
+    parent = await system.spawn(Puppet)
+    await parent.ask(Inside(read_and_change))
 
 
 def test_subscriptions_of_all_kinds_are_found_in_the_order_in_which_they_were_added() -> None:
