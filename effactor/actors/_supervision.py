@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, ClassVar, Final, Literal, cast, final
 
-from typing_extensions import override
+from typing_extensions import TypeIs, override
 
 from effactor._arguments import check_choice, check_plain, check_type, count, number
 from effactor._quoting import quoted
@@ -101,9 +101,9 @@ class SupervisorStrategy:
         if self.within_seconds != math.inf:
             number(name, "within_seconds", self.within_seconds, above=True)
         decider = self.decider
-        if isinstance(decider, Mapping):
+        if _is_table(decider):
             # A copy: the caller's dict may change, a value must not.
-            object.__setattr__(self, "decider", _checked(name, cast("Table", decider)))
+            object.__setattr__(self, "decider", _checked(name, decider))
         expected = "a function of the exception, or a mapping such as {OSError: Directive.STOP}"
         check_type(name, "decider", self.decider, Mapping | Callable, expected)
         check_plain(name, "decider", self.decider, "; it must return a Directive")
@@ -136,11 +136,7 @@ class SupervisorStrategy:
             TypeError: If the decider returns anything else.
         """
         decider = self.decider
-        directive: object
-        if isinstance(decider, Mapping):  # also if it is callable
-            directive = _look_up(cast("Table", decider), error)
-        else:
-            directive = decider(error)
+        directive = _look_up(decider, error) if _is_table(decider) else decider(error)
         if not isinstance(directive, Directive):  # pyright: ignore[reportUnnecessaryIsInstance]
             if inspect.iscoroutine(directive):
                 directive.close()
@@ -200,6 +196,11 @@ class RestForOneStrategy(SupervisorStrategy):
             if name == failed:
                 return affected[::-1]
         raise ValueError(f"affected: failed must be one of the children, got {quoted(failed)}")
+
+
+def _is_table(decider: Decider) -> TypeIs[Table]:
+    """Return whether a decider is a mapping. A mapping that is also callable counts as one."""
+    return isinstance(decider, Mapping)
 
 
 def _look_up(table: Table, error: BaseException) -> Directive:

@@ -166,8 +166,7 @@ def test_tables_equal_a_recount_of_all_events(
         processes = [Process(), Process()]
         for process in processes:
             await process.tables.restore(system_of(system))
-        # the next event of each partition
-        following = [0, 0]
+        following = [0, 0]  # the next event of each partition
         stored = [0, 0]
         waiting: list[Output] = []
         refused: list[Output] = []
