@@ -89,7 +89,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     """
 
     card: ClassVar[AgentCard] = AgentCard()
-    """The description of the agent, for `AgentSystem.discover`."""
+    """The description of the agent, for `AgentSystem.discover_all` and `discover_one`."""
 
     time_limit: ClassVar[float | None] = None
     """The time limit for one run of `execute`, in seconds; None for no limit."""

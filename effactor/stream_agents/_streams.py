@@ -46,7 +46,7 @@ A stream of a topic that opens before the next event is part of the same run, as
 
 @final
 class Event(Generic[V]):
-    """An event with its key, topic and position. `stream.events()` yields such objects.
+    """An event with its key, topic and position. `StreamT.events` yields such objects.
 
     Attributes:
         value: The value that was sent.
