@@ -184,7 +184,7 @@ class ProgramNode:
     @override
     def __reduce__(self) -> tuple[Any, ...]:
         nodes = list(_children_first(self))
-        children = {id(node): Child(index) for index, node in enumerate(nodes)}
+        children = {id(node): ChildIndex(index) for index, node in enumerate(nodes)}
 
         def state(node: object) -> dict[str, Any]:
             return {n: _replaced(v, lambda v: children.get(id(v), v)) for n, v in fields(node)}
@@ -290,7 +290,7 @@ def equal(left: object, right: object) -> bool:
 
 
 @slotted
-class Child:
+class ChildIndex:
     """Stands for the node at *index* of a flattened tree."""
 
     index: int
@@ -312,7 +312,9 @@ def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
         node = cls.__new__(cls)
         for name, value in state.items():
             setattr(
-                node, name, _replaced(value, lambda v: nodes[v.index] if type(v) is Child else v)
+                node,
+                name,
+                _replaced(value, lambda v: nodes[v.index] if type(v) is ChildIndex else v),
             )
         nodes.append(node)
     return nodes[-1]

@@ -44,7 +44,7 @@ from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic
 from effactor.streams._sources import stream_of
 from effactor.streams._stream import Stream
-from effactor.topics._codecs import Envelope
+from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.topics.part import topics_of
@@ -172,7 +172,7 @@ class StreamAgent(Generic[V, R]):
             MessageDropped: If the agent sends no reply, for example because it filters out the
                 event.
         """
-        request = Envelope(value, correlation_id or "", _name_of(reply_to))
+        request = TopicEnvelope(value, correlation_id or "", _name_of(reply_to))
         try:
             return await self._ask(request, key, partition, timeout)
         except HandlerFailed as failed:
@@ -191,7 +191,7 @@ class StreamAgent(Generic[V, R]):
         The arguments are those of `ask`. The other agent receives the reply as an event.
         """
         if reply_to is not None:
-            value = Envelope(value, correlation_id or "", _name_of(reply_to))
+            value = TopicEnvelope(value, correlation_id or "", _name_of(reply_to))
         await self.cast(value, key=key, partition=partition)
 
     def runs_nowhere(self) -> bool:
@@ -203,7 +203,7 @@ class StreamAgent(Generic[V, R]):
         return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
-        self, request: Envelope, key: object, partition: int | None, timeout: float | None
+        self, request: TopicEnvelope, key: object, partition: int | None, timeout: float | None
     ) -> R:
         """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
         waiting_time("ask", timeout)
@@ -252,7 +252,7 @@ class StreamAgent(Generic[V, R]):
         self, value: V, *, key: object = None, timeout: float | None = None
     ) -> Program[R, AskFailed]:
         """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
-        return free_call(self._ask, Envelope(value), key, None, timeout).refine(AskFailed)
+        return free_call(self._ask, TopicEnvelope(value), key, None, timeout).refine(AskFailed)
 
     def free_map(self, values: Many[V]) -> Stream[R, AskFailed]:
         """Return the replies of `map` as a stream for programs."""

@@ -51,7 +51,7 @@ from effactor.stream_agents._handling import (
 )
 from effactor.stream_agents._replies import OpenAsks
 from effactor.stream_agents._timed_stores import TICK, UNKNOWN, keep_time
-from effactor.topics._codecs import Envelope
+from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
 from effactor_interpreters.fibers.spans import CurrentSpan
@@ -271,7 +271,7 @@ class EventConsumer:
         """Decode the last event, out of its envelope; return nothing if it is not to be handled."""
         member, (batch, number, _) = reading.member, self.last()
         found: tuple[Any, ...] = member.decoded(batch, number)
-        if not found or type(found[0]) is not Envelope:
+        if not found or type(found[0]) is not TopicEnvelope:
             return found
         message, name = found[0], batch.id_of(number)
         self.source = message.source

@@ -22,7 +22,7 @@ from uuid import uuid4
 
 from effactor._quoting import error_text, quoted
 from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
-from effactor.topics._codecs import Codec, Encoded, Envelope
+from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
 from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.messages.dead_letters import FAILED
 from effactor_interpreters.runtime.topics.part import topics_of
@@ -45,11 +45,11 @@ def enveloping(codec: Codec) -> Codec:
     """Return a codec that also supports envelopes with the types of *codec*."""
     encode = partial(_plain, codec.with_hint(_REPLY_HINT))
     return codec.with_(
-        Envelope, name="effactor:Envelope", encode=encode, decode=_envelope
+        TopicEnvelope, name="effactor:Envelope", encode=encode, decode=_envelope
     ).with_hint(_HINT)
 
 
-def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
+def _plain(codec: Codec, envelope: TopicEnvelope) -> dict[str, Any]:
     name, data, _ = codec.encode(envelope.value)
     return {
         "type": name,
@@ -62,7 +62,7 @@ def _plain(codec: Codec, envelope: Envelope) -> dict[str, Any]:
     }
 
 
-def _envelope(plain: dict[str, Any]) -> Envelope:
+def _envelope(plain: dict[str, Any]) -> TopicEnvelope:
     # null is the same as nothing, for systems that write it.
     texts = [plain.get(name) or "" for name in ("correlation_id", "reply_to", "dropped", "source")]
     if not all(isinstance(text, str) for text in (plain["type"], *texts)):
@@ -70,14 +70,14 @@ def _envelope(plain: dict[str, Any]) -> Envelope:
     correlation_id, reply_to, dropped, source = texts
     value = Encoded(plain["type"], json.dumps(plain["value"]).encode())
     failure = None if plain.get("error") is None else RuntimeError(plain["error"])
-    return Envelope(value, correlation_id, reply_to, failure, dropped, source)
+    return TopicEnvelope(value, correlation_id, reply_to, failure, dropped, source)
 
 
 _CODEC: Final = enveloping(Codec())
 
 
 def _topic(name: str, codec: Codec) -> Topic[Any]:
-    return Topic(name, Envelope, None, 1, codec, external=True)
+    return Topic(name, TopicEnvelope, None, 1, codec, external=True)
 
 
 @final
@@ -88,15 +88,15 @@ class ReplyTopics:
         self._system = system
         self._own = f"{app}-replies-{uuid4().hex}"
         self._listened: set[str] = set()
-        self._waiting: dict[str, tuple[str, Any, Future[Envelope]]] = {}  # by correlation id
+        self._waiting: dict[str, tuple[str, Any, Future[TopicEnvelope]]] = {}  # by correlation id
         self._causes: dict[str, Exception] = {}  # of failures in this process, by correlation id
         self.sending: Final[set[Task[None]]] = set()
         self._broker = topics_of(system).broker
         self._detach = [self._broker.attach(self)]
 
     async def ask(
-        self, agent: str, request: Envelope, destination: Destination, timeout: float
-    ) -> Envelope:
+        self, agent: str, request: TopicEnvelope, destination: Destination, timeout: float
+    ) -> TopicEnvelope:
         """Send an event at once, also inside an agent, and wait for the reply.
 
         Args:
@@ -117,7 +117,7 @@ class ReplyTopics:
             what = f"another ask already waits with {quoted(number)}"
             raise ValueError(f"ask: correlation_id must be unique, but {what}")
         loop: Any = self._system.loop
-        future: Future[Envelope] = loop.create_future()
+        future: Future[TopicEnvelope] = loop.create_future()
         # Before it is sent: the reply may be faster than we are.
         self._waiting[number] = agent, value, future
         if name not in self._listened:  # from now on: a server takes long to begin with it
@@ -128,7 +128,9 @@ class ReplyTopics:
         timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
         try:
             self._system.told += 1
-            waits = self._broker.publish(topic, Envelope(value, number, name), key, None, partition)
+            waits = self._broker.publish(
+                topic, TopicEnvelope(value, number, name), key, None, partition
+            )
             if waits is not None:
                 sent = self._await(waits, partial(_fail, future))  # while the timeout counts
                 # If it were stored after its end, the next event of its key could overtake it.
@@ -139,7 +141,7 @@ class ReplyTopics:
             del self._waiting[number]
             self._causes.pop(number, None)
 
-    def send(self, name: str, reply: Envelope, codec: Codec) -> Task[None] | None:
+    def send(self, name: str, reply: TopicEnvelope, codec: Codec) -> Task[None] | None:
         """Send a reply; return what is done when the broker has it, or None if it has it now.
 
         If it cannot be sent, it is a dead letter: the agent has done its part.
@@ -176,7 +178,7 @@ class ReplyTopics:
         task.add_done_callback(self.sending.discard)
         return task
 
-    def _lose(self, name: str, reply: Envelope, error: Exception) -> None:
+    def _lose(self, name: str, reply: TopicEnvelope, error: Exception) -> None:
         if isinstance(error, Unencodable) and reply.error is None and not reply.dropped:
             raise error
         reason = f"the reply cannot be sent: {quoted(error)}"
@@ -208,7 +210,7 @@ class ReplyTopics:
             reply = _CODEC.decode(message) if type(message) is Encoded else message
         except Undecodable:
             return  # an event of others, who use the topic too
-        if type(reply) is not Envelope or reply.reply_to:
+        if type(reply) is not TopicEnvelope or reply.reply_to:
             return
         waiting = self._waiting.get(reply.correlation_id)
         if waiting is not None and not waiting[2].done():
@@ -232,7 +234,7 @@ class OpenAsks:
     def __init__(self, topic: AppTopic[Any]) -> None:
         """Begin without asks; the *topic* knows how replies travel."""
         self._topic = topic
-        self.waiting: Final[dict[int, Envelope]] = {}
+        self.waiting: Final[dict[int, TopicEnvelope]] = {}
         self.hint: str = ""  # what to do against asks without replies, once something was yielded
 
     async def reply(self, number: int, value: Any) -> None:
@@ -243,7 +245,7 @@ class OpenAsks:
         """
         if ask := self.waiting.pop(number, None):
             try:
-                if waits := self._send(ask.reply_to, Envelope(value, ask.correlation_id)):
+                if waits := self._send(ask.reply_to, TopicEnvelope(value, ask.correlation_id)):
                     await waits
             except Unencodable:
                 self.waiting[number] = ask
@@ -252,9 +254,9 @@ class OpenAsks:
     def refuse(self, number: int, reason: str = "", error: Exception | None = None) -> None:
         """Tell the sender of an event, if it waits, the *reason* for no reply, or an *error*."""
         if ask := self.waiting.pop(number, None):
-            self._send(ask.reply_to, Envelope(None, ask.correlation_id, "", error, reason))
+            self._send(ask.reply_to, TopicEnvelope(None, ask.correlation_id, "", error, reason))
 
-    def _send(self, name: str, reply: Envelope) -> Task[None] | None:
+    def _send(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
         return self._topic.app.connected().replies.send(name, reply, self._topic.parts[0].codec)
 
 

@@ -22,9 +22,9 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._timed_stores import UNKNOWN
 from effactor.streams._event_time import part_of
 from effactor.streams._sources import AwaitSource
-from effactor.streams._steps import Map
+from effactor.streams._steps import MapItems
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
-from effactor.topics._codecs import Envelope
+from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Key
 from effactor_interpreters.runtime.topics.part import topics_of
 
@@ -157,7 +157,9 @@ class StreamT(Stream[V_co]):
         """
         super().batch(size, within=within)  # which checks the arguments
         # A plain stream, because steps such as `events` and `group_by` need single events.
-        return Map(self._then(partial(EventConsumer.lists, size=size, within=within or inf)), list)
+        return MapItems(
+            self._then(partial(EventConsumer.lists, size=size, within=within or inf)), list
+        )
 
     @overload
     def take(self, number: int) -> Stream[V_co]: ...
@@ -342,7 +344,7 @@ async def _send_on(
         own = own if key is None else topic.key_of(value, key(value))
         source = f"{consumer.source}{batch.topic}/{batch.partition} " if names_source else ""
         ask = consumer.asks.waiting.get(event)
-        message = Envelope(value, source=source) if source else value
+        message = TopicEnvelope(value, source=source) if source else value
         if ask is not None:
             message = replace(ask, value=value, source=source)
         await send(consumer.system, topic.parts[0], message, own)

@@ -45,7 +45,7 @@ from effactor._quoting import quoted
 from effactor.stream_agents._handling import send
 from effactor.stream_agents._stores import ChangelogWrite, Entry, TableStore
 from effactor.streams._event_time import moment
-from effactor.topics._codecs import Envelope
+from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -409,7 +409,7 @@ async def keep_time(consumer: EventConsumer, stores: list[TimedStore]) -> None:
                 counts = [sum(len(each.ends) for each in await _groups(s)) for s in stages[:-1]]
                 consumer.sources = len(topic.parts) * prod(counts)
             for partition in await _pass_time(stages, stores, ticks=is_own):
-                tick = Envelope(None, source=TICK)
+                tick = TopicEnvelope(None, source=TICK)
                 await send(consumer.system, topic.parts[0], tick, None, partition)
         except Exception as error:
             consumer.system.log.warning("%s: windows stay open for now: %s", group, quoted(error))

@@ -16,7 +16,7 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._replies import enveloping
 from effactor.stream_agents._stores import key_from, key_text
 from effactor.stream_agents._streams import StreamT
-from effactor.topics._codecs import Codec, Envelope
+from effactor.topics._codecs import Codec, TopicEnvelope
 from effactor.topics._topic import Key, Topic, topic
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class AppTopic(Generic[V]):
         self.codec: Codec = value_type if is_codec else Codec() if kind is object else Codec(kind)
         self.codec = self.codec.including(app.codec)
         self.plain: Final[Topic[Any]] = topic(names[0], kind, codec=self.codec)
-        accepted = object if kind is object else kind | Envelope
+        accepted = object if kind is object else kind | TopicEnvelope
         number = 1 if partitions is None else whole_number(where, "partitions", partitions)
         self.parts: tuple[Topic[Any], ...] = tuple(
             topic(name, accepted, partitions=number, codec=self.codec) for name in names
@@ -158,7 +158,9 @@ class AppTopic(Generic[V]):
             ValueError: If there is no such partition. In memory and on Redis, it must also be one
                 of those that `app.topic` declares.
         """
-        key = self.key_of(value.value if isinstance(value, Envelope) else value, key, partition)
+        key = self.key_of(
+            value.value if isinstance(value, TopicEnvelope) else value, key, partition
+        )
         await send(self.app.connected().system, self.parts[0], value, key, partition)
 
     def stream(self, *, group: str | None = None) -> StreamT[V]:

@@ -201,15 +201,17 @@ class Merge(Stream[A_co, E_co, F_co]):
 
 @final
 @slotted
-class Traverse(Applying[A_co, E_co, F_co]):
+class TraverseItems(Applying[A_co, E_co, F_co]):
     """Run a program for each item."""
+
+    method = "traverse"
 
     concurrency: int
     ordered: bool
 
     @override
     def step(self) -> str:
-        text = super(Traverse, self).step()  # noqa: UP008 - `slotted` replaces the class
+        text = super(TraverseItems, self).step()  # noqa: UP008 - `slotted` replaces the class
         if self.concurrency != 1:
             text += f", {self.concurrency} at once"
         if not self.ordered:
@@ -235,7 +237,7 @@ _NO_ITEM: Final = object()
 class _ConcurrentTraversal:
     """One run of a `traverse` with several programs at a time."""
 
-    def __init__(self, step: Traverse[Any, Any, Any], source: Running) -> None:
+    def __init__(self, step: TraverseItems[Any, Any, Any], source: Running) -> None:
         self._step = step
         self._source = source
         self._forks = Forks()

@@ -172,7 +172,7 @@ class Late(InternalOperation[None]):
 
 @final
 @slotted
-class Join(Stream[A_co, E_co, F_co]):
+class JoinStreams(Stream[A_co, E_co, F_co]):
     """Return pairs of the items of two streams."""
 
     sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]]
@@ -208,7 +208,7 @@ class _Head(NamedTuple):
 class _JoinRun:
     """One run of a join: it reads both streams, and gives `Pairs` the older item first."""
 
-    def __init__(self, join: Join[Any, Any, Any]) -> None:
+    def __init__(self, join: JoinStreams[Any, Any, Any]) -> None:
         self._join = join
         self._runs = [source.begin() for source in join.sources]
         self._forks = Forks()
@@ -375,7 +375,7 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
         check_choice("join", "how", how, get_args(How))
         keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
         left, right = keys
-        return Join(
+        return JoinStreams(
             (self.left, self.right),
             (part_of("join", "on", left), part_of("join", "on", right)),
             timedelta(seconds=number("join", "within", within, most=LONGEST)),

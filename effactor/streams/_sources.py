@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
-    from effactor.programs._streamed_replies import Replies as Handle
+    from effactor.programs._streamed_replies import ReplyItems as Handle
 
 
 def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:
@@ -79,7 +79,7 @@ def replies(
 
     The arguments are those of `free_ask_stream`; *ahead* is its `credits`.
     """
-    return Replies(free_ask_stream(ref, message, timeout=timeout, credits=ahead))
+    return ReplyItems(free_ask_stream(ref, message, timeout=timeout, credits=ahead))
 
 
 def every(seconds: float) -> Stream[int]:
@@ -90,7 +90,7 @@ def every(seconds: float) -> Stream[int]:
     Raises:
         ValueError: If it is not above 0.
     """
-    return Every(number("every", "seconds", seconds, above=True))
+    return Ticks(number("every", "seconds", seconds, above=True))
 
 
 # ------------------------------------------------------------------ sources that interpreters open
@@ -197,7 +197,7 @@ class AwaitSource(InternalOperation[Any]):
 
 @final
 @slotted
-class Replies(Stream[A]):
+class ReplyItems(Stream[A]):
     """The items that an actor's handler yields."""
 
     ask: Program[Handle[A, Any], Any]
@@ -231,7 +231,7 @@ def _one_item(reply: Maybe[A]) -> Iterator[A] | None:
 
 @final
 @slotted
-class Every(Stream[int]):
+class Ticks(Stream[int]):
     """Numbers at regular times."""
 
     seconds: float

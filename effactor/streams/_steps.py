@@ -45,17 +45,21 @@ class After(Stream[A_co, E_co, F_co]):
 class Applying(After[A_co, E_co, F_co]):
     """A step that calls a function with each item."""
 
+    method = ""  # not annotated, because `slotted` would make it a field
+    """The name of the method of `Stream` that makes this step."""
+
     function: Callable[..., Any]
 
     @override
     def step(self) -> str:
-        name = type(self).__name__.lower().replace("flatmap", "flat_map")
-        return f"{name} {name_of_function(self.function)}"
+        return f"{self.method} {name_of_function(self.function)}"
 
 
 @final
-class Map(Applying[A_co, E_co, F_co]):
+class MapItems(Applying[A_co, E_co, F_co]):
     """Apply a function to each item."""
+
+    method = "map"
 
     __slots__ = ()
 
@@ -70,6 +74,8 @@ class Map(Applying[A_co, E_co, F_co]):
 class Filter(Applying[A_co, E_co, F_co]):
     """Keep only some items."""
 
+    method = "filter"
+
     __slots__ = ()
 
     @override
@@ -82,6 +88,8 @@ class Filter(Applying[A_co, E_co, F_co]):
 @slotted
 class Scan(Applying[A_co, E_co, F_co]):
     """Return each result of a fold."""
+
+    method = "scan"
 
     initial: object
 
@@ -161,8 +169,10 @@ def one_by_one(run: Running) -> Program[tuple[object, ...] | None, Any, Any]:
 
 
 @final
-class FlatMap(Applying[A_co, E_co, F_co]):
+class FlatMapItems(Applying[A_co, E_co, F_co]):
     """Return the items of a stream for each item."""
+
+    method = "flat_map"
 
     __slots__ = ()
 

@@ -115,7 +115,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
     def map(self, function: Callable[[A_co], B]) -> Stream[B, E_co, F_co]:
         """Apply a function to each item."""
         a_plain_function("map", "function", function, "the new item")
-        return Map(self, function)
+        return MapItems(self, function)
 
     def filter(self, keeps: Callable[[A_co], bool]) -> Stream[A_co, E_co, F_co]:
         """Keep only the items for which a function returns true."""
@@ -151,7 +151,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
     ) -> Stream[B, E_co | E2, F_co | F2]:
         """Replace each item by the items of the stream that a function returns for it."""
         a_function("flat_map", "function", function, "a Stream")
-        return FlatMap(self, function)
+        return FlatMapItems(self, function)
 
     def traverse(
         self,
@@ -172,7 +172,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             ValueError: If *concurrency* is below 1.
         """
         a_function("traverse", "function", function, "a program")
-        return Traverse(self, function, count("traverse", "concurrency", concurrency), ordered)
+        return TraverseItems(self, function, count("traverse", "concurrency", concurrency), ordered)
 
     def throttle(self, items: int, per: float) -> Stream[A_co, E_co, F_co]:
         """Limit the rate to *items* per *per* seconds. The sources wait.
@@ -278,7 +278,7 @@ def a_stream(where: str, argument: str, given: object) -> None:
 
 
 # At the end, because these modules need `Stream`.
-from effactor.streams._concurrent import Batches, Merge, Throttle, Traverse  # noqa: E402
+from effactor.streams._concurrent import Batches, Merge, Throttle, TraverseItems  # noqa: E402
 from effactor.streams._join import Both  # noqa: E402
 from effactor.streams._sinks import Fold, ForEach, SendTo, Sink, ToList, sending  # noqa: E402
-from effactor.streams._steps import Filter, FlatMap, Map, Scan, Take  # noqa: E402
+from effactor.streams._steps import Filter, FlatMapItems, MapItems, Scan, Take  # noqa: E402

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple, Protocol, Self, final
 
 from typing_extensions import TypeVar
 
-from effactor.topics._codecs import Encoded, Envelope
+from effactor.topics._codecs import Encoded, TopicEnvelope
 from effactor.topics._topic import Key, Subscription, Topic
 
 M_co = TypeVar("M_co", covariant=True)
@@ -70,7 +70,7 @@ class Batch(NamedTuple):
         partition: Number of the partition, from 0.
         first: Number of the first message in its partition, from 0.
         messages: The messages, each with its key or None. They may be `Encoded`, `Resent`,
-            or an `Envelope` if that is among the classes of the topic.
+            or an `TopicEnvelope` if that is among the classes of the topic.
         attempts: How often the first message was tried before.
         lease: Number of the member's lease. Batches that are taken ahead have the same.
         ids: Numbers for the ids of the messages, if offsets may be reused or have gaps.
@@ -104,7 +104,7 @@ class Batch(NamedTuple):
         message, _ = self.messages[number]
         if type(message) is Resent:
             message = message.message
-        if type(message) is Envelope:
+        if type(message) is TopicEnvelope:
             message = message.value
         if type(message) is Encoded:
             return dict(message.headers)

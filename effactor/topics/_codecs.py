@@ -51,7 +51,7 @@ class Encoded(NamedTuple):
 
 @final
 @dataclass(frozen=True, slots=True)
-class Envelope:
+class TopicEnvelope:
     """An event that expects a reply or was forwarded, or a reply.
 
     Attributes:
@@ -274,7 +274,7 @@ class Codec:
         if cls is object:  # the topic has several types, so the name decides
             return encoded
         named_class = self._classes.get(encoded.type_name) or self._renamed(encoded.type_name)
-        if named_class is not None and issubclass(named_class, (cls, Envelope)):
+        if named_class is not None and issubclass(named_class, (cls, TopicEnvelope)):
             return encoded
         form = self._forms_by_class.get(cls)
         return encoded if form is None else Encoded(form.name, encoded.data)

@@ -20,7 +20,7 @@ from effactor.errors import Undecodable as UndecodableError
 from effactor.errors import Unencodable
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
-from effactor.topics._codecs import Codec, Encoded, Envelope
+from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
 
 Published = TypeVar("Published")
 M = TypeVar("M", default=Any)
@@ -72,7 +72,7 @@ class Topic(Generic[Published]):
         where = f"topic {self.name!r}"
         classes = tuple(message_types(where, self.type))
         object.__setattr__(self, "classes", classes)
-        value_classes = [cls for cls in classes if cls not in (Envelope, NoneType)]
+        value_classes = [cls for cls in classes if cls not in (TopicEnvelope, NoneType)]
         only = value_classes[0] if len(value_classes) == 1 else object
         object.__setattr__(self, "_only", only)
         check_callable(where, "key", self.key, "a function of a message", optional=True)
@@ -85,7 +85,7 @@ class Topic(Generic[Published]):
 
         :meta private:
         """
-        return self.external and not self.compact and self.type is not Envelope
+        return self.external and not self.compact and self.type is not TopicEnvelope
 
     def key_of(self, message: Published, key: Key | None = None) -> Key | None:
         """Check a message and return its key.

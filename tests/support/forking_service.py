@@ -129,6 +129,7 @@ def used_registry_store(path: str) -> None:
 def used_postgres(url: str) -> None:
     async def backend() -> int:
         row = await store._fetch_row("SELECT pg_backend_pid()")  # pyright: ignore[reportPrivateUsage]
+        assert row is not None
         return int(row[0])
 
     async def in_the_child() -> None:

@@ -15,7 +15,7 @@ import msgspec
 
 from effactor._quoting import error_text
 from effactor.topics._broker import Resent, StoredDeadLetter
-from effactor.topics._codecs import Codec, Encoded, Envelope
+from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
 from effactor.topics._topic import Key, Topic
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ def write(
     data = None if key is None else str(key).encode(errors="surrogateescape")
     if message is None and topic.compact:
         return OutgoingRecord(topic, None, data, headers, partition)
-    if type(message) is not Envelope:
+    if type(message) is not TopicEnvelope:
         name, value, _ = topic.encode(message)
     elif message.reply_to or message.source:
         name, value, _ = topic.encode(message.value)
@@ -101,11 +101,11 @@ def write(
 
 def has_envelopes(topic: Topic[Any]) -> bool:
     """Tell whether the readers of a topic know asks and replies."""
-    return topic.external or Envelope in topic.classes
+    return topic.external or TopicEnvelope in topic.classes
 
 
 def read(record: Any, *, opens: bool) -> tuple[Any, Key | None]:
-    """Return the message of a record, and its key. With *opens*, it may be an `Envelope`."""
+    """Return the message of a record, and its key. With *opens*, it may be an `TopicEnvelope`."""
     value, key, headers = record.value(), record.key(), record.headers()
     if key is not None:
         key = key.decode(errors="surrogateescape")
@@ -130,17 +130,17 @@ def _read_all(value: bytes | None, key: Any, headers: Any, *, opens: bool) -> tu
             message = _unwrapped(message)
     correlation_id, reply_to, source = (texts.get(name, "") for name in _ENVELOPE)
     if opens and type(message) is Encoded and (reply_to or source):
-        message = Envelope(message, correlation_id, reply_to, source=source)
+        message = TopicEnvelope(message, correlation_id, reply_to, source=source)
     return Resent(message, texts[_GROUP], texts.get(_ID, "")) if _GROUP in texts else message, key
 
 
-def _unwrapped(message: Encoded) -> Encoded | Envelope:
+def _unwrapped(message: Encoded) -> Encoded | TopicEnvelope:
     it = msgspec.json.decode(message.data, type=_Wrapped)
     if "ReqRepRe" not in it.faust.get("ns", ""):
         return message
     value = Encoded(it.type, bytes(it.value), message.headers)
     error = None if it.error is None else RuntimeError(it.error)
-    return Envelope(value, it.correlation_id, it.reply_to or "", error, it.dropped)
+    return TopicEnvelope(value, it.correlation_id, it.reply_to or "", error, it.dropped)
 
 
 def _text(data: bytes | None) -> str:

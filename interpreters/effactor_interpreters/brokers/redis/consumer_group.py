@@ -77,7 +77,7 @@ class Publication(NamedTuple):
 
 
 @dataclass(eq=False, slots=True)
-class _PartitionState:
+class _PartitionOfMember:
     """What a member knows of a partition. Times are those of the event loop."""
 
     number: int
@@ -149,8 +149,8 @@ class RedisMember:
         # For so long a heartbeat counts: with a short lease, others need not wait for the session
         # timeout.
         self._span = min(session.session_timeout, max(self._lease, session.session_timeout / 4))
-        self._partitions: list[_PartitionState] = []  # known after the first heartbeat
-        self._share: deque[_PartitionState] = deque()  # in the order in which they are tried
+        self._partitions: list[_PartitionOfMember] = []  # known after the first heartbeat
+        self._share: deque[_PartitionOfMember] = deque()  # in the order in which they are tried
         self._ready: Batch | None = None
         self._error: Exception | None = None
         self._wants = self._ahead = False  # whether it waits for messages, and for which
@@ -242,10 +242,10 @@ class RedisMember:
             each.is_due |= bool(each.open)
         self.woken()
 
-    def _of(self, batch: Batch) -> _PartitionState:
+    def _of(self, batch: Batch) -> _PartitionOfMember:
         return self._partitions[batch.partition]
 
-    def _has_time(self, partition: _PartitionState) -> bool:
+    def _has_time(self, partition: _PartitionOfMember) -> bool:
         """Tell whether another message may begin: so quick ones never overlap those of others."""
         return partition.until - self._clock() >= self._lease / 2
 
@@ -309,19 +309,19 @@ class RedisMember:
         (count, self._heartbeat_time, *share), *_ = await self._session.call(heartbeat, *forgets)
         if int(count) != topic.partitions and not (self.leaves or topic.external):
             raise wrong_partitions(topic, int(count))
-        self._partitions += map(_PartitionState, range(len(self._partitions), int(count)))
+        self._partitions += map(_PartitionOfMember, range(len(self._partitions), int(count)))
         self._listed_until = sent + self._span
         if set(share) != {each.number for each in self._share}:
             self._share = deque(each for each in self._partitions if each.number in share)
 
-    def _forget(self, partition: _PartitionState, least: int) -> list[tuple[Any, ...]]:
+    def _forget(self, partition: _PartitionOfMember, least: int) -> list[tuple[Any, ...]]:
         """Return the command that deletes handled entries, if there may be so many bytes."""
         if partition.kept < least:
             return []
         partition.kept = int(bool(partition.open))
         return [("forget", self._topic.name, partition.number)]
 
-    async def _read(self, partition: _PartitionState) -> None:
+    async def _read(self, partition: _PartitionOfMember) -> None:
         """Take the next messages of a partition, unless another member has its lease."""
         sent, news, after = self._clock(), partition.news, next(reversed(partition.open), b"")
         partition.news = 0
@@ -357,7 +357,7 @@ class RedisMember:
         self._ready, self._wants = batch, False
         self._wake()
 
-    async def _report(self, partition: _PartitionState, *, gives_back: bool) -> None:
+    async def _report(self, partition: _PartitionOfMember, *, gives_back: bool) -> None:
         """Acknowledge what is handled, with its outputs; renew the lease, or give it back."""
         sent, handled, outputs = self._clock(), partition.handled[:], partition.outputs[:]
         where = f"{self._session.prefix}topic:{self._topic.name}:{partition.number}", self._group

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 
-class RunQueue(deque[Any]):
+class ObservedRunQueue(deque[Any]):
     """Cells and fibers that are ready; tells the world of the fiber that it hands out."""
 
     def __init__(self, world: SimulatedWorld) -> None:
