@@ -304,7 +304,8 @@ class Accesses:
     def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
         """Trace the user's functions, and learn who asks whom."""
         code, world = frame.f_code, current_world()
-        if world is None:
+        # While the system is made, the generated methods of its dataclasses look like user code.
+        if world is None or world.system is None:
             return None
         if code is _SENDS:
             event = frame.f_locals["event"]
