@@ -12,18 +12,20 @@ import pickle
 import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
+from unittest.mock import MagicMock
 
 import pytest
 
 from benchmarks.neighbors import TABLES
 from benchmarks.neighbors.scenes import HOUR, Count, Inside, Operation, Puppet, Scene, Step
 from effactor import ActorSystem, MailboxFull, ThreadedMailbox
-from effactor.actors import ActorContext, CancellationToken, SendOptions
+from effactor.actors import ActorContext, CancellationToken, RestForOneStrategy, SendOptions
 from effactor.topics import Prefix, Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.subscription_index import SubscriptionIndex
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from types import FrameType
 
 OPERATIONS = [each for table in TABLES for each in table.operations if not each.reason]
@@ -175,6 +177,32 @@ async def test_the_children_that_a_handler_has_read_do_not_change(system: ActorS
 
     parent = await system.spawn(Puppet)
     await parent.ask(Inside(read_and_change))
+
+
+def test_rest_for_one_does_not_visit_the_children_before_the_failed_one() -> None:
+    def children_from_the_end() -> Iterator[str]:
+        yield from ["last", "failed"]
+        pytest.fail("an unaffected child was visited")
+
+    children = MagicMock()
+    children.__reversed__ = lambda _: children_from_the_end()
+    assert RestForOneStrategy().affected("failed", children) == ["failed", "last"]
+
+
+def test_the_end_of_a_handler_does_not_visit_the_routees_that_have_ended() -> None:
+    async def lines_for_each(handlers: int) -> float:
+        scene = Scene(handlers, None)
+        ref = await scene.system.spawn(Puppet, concurrency=handlers)
+        for _ in range(handlers):
+            ref.tell_nowait(scene.hold)
+        await scene.settle()
+        shutdown = asyncio.create_task(scene.system.shutdown(timeout=None))
+        for _ in range(10):
+            await asyncio.sleep(0)
+        scene.hold.event.set()
+        return await lines_of(lambda: shutdown, 1) / handlers
+
+    assert asyncio.run(lines_for_each(640)) < 1.5 * asyncio.run(lines_for_each(64))
 
 
 def test_subscriptions_of_all_kinds_are_found_in_the_order_in_which_they_were_added() -> None:
