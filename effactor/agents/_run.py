@@ -19,8 +19,10 @@ from effactor.actors._ref import HowToStop
 from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
+from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.asking.ask import join
-from effactor_interpreters.runtime.lifecycle.termination import when_stopped
+from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.termination import stop_cell
 from effactor_interpreters.runtime.messages.replies import START_OF, Wait, outcome
 from effactor_interpreters.runtime.scheduling.states import stopped_error
 from effactor_interpreters.runtime.streamed_replies.consumer import (
@@ -224,10 +226,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             await outcome(self._predecessor)
             if self._aborted or self._late:
                 raise stopped_error(left, self._task)
-        cell = self._cell = system.create(None, self._agent, self.run_id)
+        cell = self._cell = create(system, None, self._agent, self.run_id)
         cell.cold_state.ephemeral = True  # one that fails is not started anew
         if cell.starting:
-            await system.start_cell(cell)
+            await start_cell(cell)
         return ask_stream(cell, self._task, inf, self._ahead, None, follows=self._is_followed)
 
     def _wait(self) -> Any:
@@ -241,7 +243,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         if self._predecessor is not None and not self._predecessor.done():
             self._predecessor.set_result(None)
         if self._cell is not None:
-            self._system.stop_cell(self._cell, "now")
+            stop_cell(self._cell, "now")
 
     def _time_out(self) -> None:
         """Interrupt all that runs. The events of its end still come, and then `AskTimeout`."""
@@ -260,7 +262,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         try:
             if cell is not None:
                 if not self._left:
-                    self._system.stop_cell(cell, mode)
+                    stop_cell(cell, mode)
                 await self._joined(cell)
             if items is not None and self._is_followed:
                 with suppress(Exception):  # it is known already
@@ -280,7 +282,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         except CancelledError:
             # Its children still run, perhaps on a host, and no other code could stop them.
             if cell.children or hasattr(cell.actor, "__effactor_placed__"):
-                self._system.stop_cell(cell, "now")
+                stop_cell(cell, "now")
                 await join(cell)
             raise
 
@@ -336,7 +338,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         if self._over or self._left or cell is None or self._system.loop.is_closed():
             return
         self._left = True  # a second time it would cut short how the agent ends
-        on_its_thread(self._system, self._system.stop_cell, cell, "now")
+        on_its_thread(self._system, stop_cell, cell, "now")
 
     @override
     def __repr__(self) -> str:

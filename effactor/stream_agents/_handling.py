@@ -19,7 +19,7 @@ from effactor.stream_agents._stores import ChangelogWrite, Draft, Outdated, Tabl
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
 from effactor_interpreters.runtime.messages.dead_letters import LATE
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.system.system import MANY_TOLD
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:

@@ -28,7 +28,8 @@ from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._replies import ReplyTopics
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._topic import Subscription
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, public_of, system_of
+from effactor_interpreters.runtime.system.current_system import enter_system
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ class AppSystem:
         self.system: Final = system_of(public)
         self.system.bind()
         if app.on_system is not None:
-            app.on_system(self.system.public)
+            app.on_system(public_of(self.system))
         self.has_begun: bool = False  # if not, it only asks others
         self.is_stopping: bool = False
         self.longest_pause: float = inf  # between two attempts of an event
@@ -75,7 +76,7 @@ class AppSystem:
     async def start(self, tasks: Iterable[tuple[str, Call]]) -> None:
         """Start the agents and some tasks."""
         self.has_begun = True
-        self.system.enter()  # so that `async for` knows where to run streams
+        enter_system(self.system)  # so that `async for` knows where to run streams
         await topics_of(self.system).broker.start()
         if self._app.tables:
             await self._app.tables.restore(self.system)
@@ -97,7 +98,7 @@ class AppSystem:
 
     async def reported(self, name: str, function: Call) -> None:
         """Call an async function, and report what it raises."""
-        self.system.enter()
+        enter_system(self.system)
         try:
             with own_cancellation():
                 await function()
@@ -120,7 +121,7 @@ class AppSystem:
         finally:
             self.replies.close()
             self._app.tables.close()
-            await self.system.public.shutdown(timeout=timeout)
+            await public_of(self.system).shutdown(timeout=timeout)
 
 
 async def _end(tasks: set[asyncio.Task[None]], timeout: float | None) -> None:

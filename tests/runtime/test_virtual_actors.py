@@ -53,6 +53,7 @@ from effactor.errors import (
     MailboxFull,
 )
 from effactor.programs import free_ask_stream, stash
+from effactor_interpreters.runtime.actors.finding import ref_at
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -513,7 +514,7 @@ async def test_a_bounded_mailbox_loses_nothing_at_the_boundary(system: ActorSyst
     await asyncio.sleep(1.005)  # it has begun
     stopping = asyncio.create_task(registry.deactivate(Session, "s"))
     await asyncio.sleep(0)
-    ref = system_of(system).at(VirtualId.of(Session, "s").path)
+    ref = ref_at(system_of(system), VirtualId.of(Session, "s").path)
     await ref.stop("current")
     await asyncio.gather(*sends, stopping)
     await registry.deactivate_all()
@@ -821,7 +822,7 @@ async def test_an_actor_that_never_started_does_not_save(system: ActorSystem) ->
     registry = VirtualActorRegistry(system, Slow())
     asked = asyncio.create_task(registry.ask(Session, "s", 1))
     await asyncio.sleep(1)
-    await system_of(system).at(VirtualId.of(Session, "s").path).stop("now")
+    await ref_at(system_of(system), VirtualId.of(Session, "s").path).stop("now")
     assert await asked == [1]
     assert log == ["deleted", "s starts"]
 
@@ -831,7 +832,7 @@ async def test_an_actor_that_is_stopped_before_it_began_does_not_save(
 ) -> None:
     registry = VirtualActorRegistry(system)
     await registry.tell(Session, "s", 1)
-    await system_of(system).at(VirtualId.of(Session, "s").path).stop("current")
+    await ref_at(system_of(system), VirtualId.of(Session, "s").path).stop("current")
     await asyncio.sleep(30)
     assert database == {"s": [1]}
     assert log[0] == "s starts"
@@ -857,7 +858,7 @@ async def test_a_start_that_is_cut_short_by_a_stop_is_no_failure(system: ActorSy
     registry = VirtualActorRegistry(system)
     before = asyncio.create_task(registry.ask(Parent, "p", "before"))
     await asyncio.sleep(5)
-    await system_of(system).at(VirtualId.of(Parent, "p").path).stop("now")
+    await ref_at(system_of(system), VirtualId.of(Parent, "p").path).stop("now")
     await asyncio.sleep(0.5)  # its child is stopping
     assert await registry.ask(Parent, "p", "meanwhile") == "meanwhile"
     assert await before == "before"

@@ -16,6 +16,7 @@ from effactor.stream_agents import App, Record, StreamT
 from effactor.streams import every, stream_of
 from effactor.topics import Encoded, topic
 from effactor.topics._codecs import TopicEnvelope
+from effactor_interpreters.runtime.system.actor_system import public_of
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -413,7 +414,7 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 await add.send(value=Add(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
                 envelope = TopicEnvelope(Add(a, 1), reply_to="no topic")
-                await app.connected().system.public.publish(add.topic.parts[0], envelope)
+                await public_of(app.connected().system).publish(add.topic.parts[0], envelope)
             result = await add.ask(Add(1, 1))
             await asyncio.sleep(2)
             return result, [str(dead_letter) for dead_letter in app.connected().system.dead_letters]

@@ -23,7 +23,7 @@ from effactor.streams._join import Both
 from effactor.topics import topic
 from effactor.topics._broker import Batch, Output
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.runtime.system.current_system import current_system
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ class Event(NamedTuple):
 
 def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str = "") -> Changes:
     """Begin to handle an event, as a consumer does."""
-    system = System.here("begin")
+    system = current_system("begin")
 
     def dead_letter(_batch: Any, _number: int, *details: Any) -> None:
         system.dead_letter(*details)
@@ -64,7 +64,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
 
 
 def acknowledge(outputs: list[Output], *, is_stored: bool = True) -> None:
-    broker: Any = topics_of(System.here("save")).broker
+    broker: Any = topics_of(current_system("save")).broker
     for publication, done in last_entries(outputs):
         if is_stored:
             broker.accept(*publication)
@@ -468,7 +468,7 @@ def test_no_window_expires_before_its_end(world: World) -> None:
 async def test_an_event_that_was_refused_closes_no_windows(world: World) -> None:
     """As if a worker takes too long for it: it comes again, and perhaps never counts."""
     process = Process()
-    await process.tables.restore(System.here("test"))
+    await process.tables.restore(current_system("test"))
     for time in (100, 0):
         changes = begin(Event("a", time))
         process.windowed["a"] += 1
@@ -507,7 +507,7 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
 
 async def test_the_clocks_of_sources_go_back_with_events_that_were_refused(world: World) -> None:
     process = Process()
-    await process.tables.restore(System.here("test"))
+    await process.tables.restore(current_system("test"))
     for source, time, is_stored in (("x", 100, False), ("y", 100, True), ("x", 0, True)):
         changes = begin(Event("a", time), source=source)
         changes.consumer.sources = 2

@@ -10,6 +10,8 @@ from __future__ import annotations
 import asyncio
 import heapq
 import inspect
+import sys
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial, wraps
 from pathlib import Path
@@ -24,7 +26,9 @@ from typing_extensions import TypeVar
 from effactor import ActorRef, ActorSystem
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor.interpreters import simulate
+from effactor_interpreters.runtime.actors import spawning
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.system import System
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -168,19 +172,19 @@ class Placed(Simulated):
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         from effactor_interpreters.hosts import pickling
 
+        create = spawning.create
+        systems: list[System] = []
+
+        def on_a_host(
+            system: System, parent: Any, factory: Any, name: Any, how: Props = DEFAULT, **more: Any
+        ) -> Any:
+            declared = getattr(factory, "__effactor_props__", DEFAULT)
+            if system in systems and how.over(declared).dispatcher is None:
+                how = replace(how, dispatcher="process")
+            return create(system, parent, factory, name, how, **more)
+
         async def placed(public: ActorSystem) -> A:
-            system: Any = system_of(public)
-            create = system.create
-
-            def on_a_host(
-                parent: Any, factory: Any, name: Any, how: Props = DEFAULT, **more: Any
-            ) -> Any:
-                declared = getattr(factory, "__effactor_props__", DEFAULT)
-                if how.over(declared).dispatcher is None:
-                    how = replace(how, dispatcher="process")
-                return create(parent, factory, name, how, **more)
-
-            system.create = on_a_host
+            systems.append(system_of(public))
             return await body(public)
 
         def is_shared(value: object) -> bool:
@@ -189,7 +193,11 @@ class Placed(Simulated):
             is_of_library = any(value is member for member in of_library)
             return is_code and not is_of_library
 
-        with mock.patch.object(pickling, "is_local_code", is_shared):
+        with ExitStack() as patches:
+            patches.enter_context(mock.patch.object(pickling, "is_local_code", is_shared))
+            for name, module in list(sys.modules.items()):
+                if name.startswith("effactor") and vars(module).get("create") is create:
+                    patches.enter_context(mock.patch.object(module, "create", on_a_host))
             return super().run(placed)
 
 

@@ -16,9 +16,11 @@ from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import HANDLING, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
-from effactor_interpreters.runtime.virtual.activation import Activation, Activations
+from effactor_interpreters.runtime.actors.actor_cell import ActorCell
+from effactor_interpreters.runtime.actors.spawning import create
+from effactor_interpreters.runtime.scheduling.loop_checks import check_here
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, public_of, system_of
+from effactor_interpreters.runtime.virtual.activation import Activation, Activations, activations_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -28,7 +30,6 @@ if TYPE_CHECKING:
     from effactor.compat.autogen._ids import AgentId
     from effactor.compat.autogen._instances import AgentInstances
     from effactor.compat.autogen._observer import Observer
-    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
 
 
@@ -110,7 +111,7 @@ class AgentActors:
         self._props = props("LocalAgentEngine", {"middlewares": middlewares})
         # Whether agents that never wait may be actors without settings, which are quicker.
         self._may_be_plain = idle_seconds is None and not middlewares
-        self._plain: dict[AgentId, Cell] = {}
+        self._plain: dict[AgentId, ActorCell] = {}
         self._virtual: Activations | None = None
         self._active: Mapping[Any, Activation] = {}  # of `_virtual`, by type and key
 
@@ -126,11 +127,12 @@ class AgentActors:
         system = system_of(ActorSystem(strategy=_RESUMES))
         system.bind()
         system.is_private = True  # nothing is lost if it is idle when its event loop ends
-        self._virtual = Activations(system, None, self._idle)
+        self._virtual = activations_of(system)
+        self._virtual.idle = self._idle
         self._active = self._virtual.active
         return self._virtual
 
-    def find(self, agent_id: AgentId) -> Cell:
+    def find(self, agent_id: AgentId) -> ActorCell:
         """Return the actor of an agent."""
         cell = self._plain.get(agent_id)
         if cell is not None:
@@ -140,7 +142,7 @@ class AgentActors:
             return active.cell
         return self._spawn(agent_id)
 
-    def _spawn(self, agent_id: AgentId) -> Cell:
+    def _spawn(self, agent_id: AgentId) -> ActorCell:
         if self.held.closed:
             reason = "belongs to a closed engine; call start() of the engine first"
             raise ActorStopped(str(agent_id), reason=reason)
@@ -156,7 +158,7 @@ class AgentActors:
         host = partial(AgentHost, *arguments)
         path = name.path.removeprefix("/")
         # Without the context variables of the request that happens to be the first.
-        cell = virtual.context.copy().run(virtual.system.create, None, host, path)
+        cell = virtual.context.copy().run(create, virtual.system, None, host, path)
         cell.variables.run(HANDLING.set, agent_id)
         self._plain[agent_id] = cell
         return cell
@@ -178,7 +180,7 @@ class AgentActors:
     async def end(self, mode: ShutdownMode | When) -> bool:
         """Shut the system down; the agents stay. Return False if another call did it first."""
         ending = self._activations()
-        await ending.system.public.shutdown(mode, timeout=None)
+        await public_of(ending.system).shutdown(mode, timeout=None)
         if self._virtual is not ending:
             return False
         self._virtual = None

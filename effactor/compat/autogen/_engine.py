@@ -36,7 +36,7 @@ from effactor.compat.autogen._instances import AgentInstances
 from effactor.compat.autogen._observer import MessageSerializer, Observer
 from effactor.errors import ActorStopped, AskCancelled
 from effactor_interpreters.runtime.messages.dead_letters import CLOSED
-from effactor_interpreters.runtime.scheduling.scheduler import MANY_TOLD
+from effactor_interpreters.runtime.system.system import MANY_TOLD
 
 if TYPE_CHECKING:
     from opentelemetry import trace as otel_trace

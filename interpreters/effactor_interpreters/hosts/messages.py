@@ -20,13 +20,16 @@ from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import Answer, CallLink, Outcome, PendingCall
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.actors.finding import missing
 from effactor_interpreters.runtime.context.context import Tick
 from effactor_interpreters.runtime.lifecycle import termination
+from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.termination import stop_cell
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages import replies
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.scheduling.scheduler import acting
+from effactor_interpreters.runtime.scheduling.runs import acting
 from effactor_interpreters.runtime.scheduling.states import ColdState
 from effactor_interpreters.runtime.streamed_replies.stream import produce
 
@@ -161,7 +164,7 @@ class MessageLink(CallLink):
         """Ask an actor, or tell it something; a tell ends when the mailbox has it."""
         cell = self.owner(ref)
         if cell is None:
-            raise self.system.missing(ref.path, message, suggests=False)
+            raise missing(self.system, ref.path, message, suggests=False)
         if about["kind"] == "ask":
             return self.deliver(answer, cell, message, about)
         self._follow(about)
@@ -186,7 +189,7 @@ class MessageLink(CallLink):
     def do_tick(self, answer: Answer, ref: ActorRef[Any], message: Any) -> Any:
         """Deliver the message of a recurring timer; the call ends when its handler begins."""
         if (cell := self.owner(ref)) is None:
-            raise self.system.missing(ref.path, message, suggests=False)
+            raise missing(self.system, ref.path, message, suggests=False)
         self.system.world.deliver(cell, Question((Tick(cell, message), answer)))
         return answer
 
@@ -194,14 +197,14 @@ class MessageLink(CallLink):
         """Stop an actor, on behalf of the actor *by*."""
         if (cell := self.owner(ref)) is not None:
             with acting(self._sender({"sender": by, "cause": 0}) or cell):
-                self.system.stop_cell(cell, mode)
+                stop_cell(cell, mode)
 
     def do_join(self, answer: Answer, ref: ActorRef[Any]) -> Any:
         """Return why an actor has stopped, when it has."""
         if (cell := self.owner(ref)) is None:
             return "has stopped"
         ended = replies.Callback(lambda _: replies.settle(answer, cell.ended), answer.done)
-        termination.when_stopped(cell, ended)
+        when_stopped(cell, ended)
         return answer
 
 

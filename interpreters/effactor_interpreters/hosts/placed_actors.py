@@ -28,8 +28,10 @@ from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unh
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.hosts.calls import keep
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
+from effactor_interpreters.runtime.actors.finding import receiver
 from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped, policy_of
+from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
+from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.messages.system_messages import Failure
 from effactor_interpreters.runtime.scheduling.states import instance_of
 from effactor_interpreters.runtime.topics.part import Topics, topics_of
@@ -154,7 +156,7 @@ class ToHost(MessageLink):
 
     @override
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
-        return self.system.receiver(ref)
+        return receiver(self.system, ref)
 
     def do_fail(self, _answer: Answer, path: str, error: BaseException) -> None:
         """Let the supervisor of a placed actor decide."""

@@ -10,8 +10,10 @@ from effactor.errors import ActorStopped, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.client import decode
 from effactor_interpreters.remote.encoding import RequestHeader, codec_of, write_error, write_reply
+from effactor_interpreters.runtime.actors.finding import missing
 from effactor_interpreters.runtime.lifecycle.instance import host_of
-from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
+from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
+from effactor_interpreters.runtime.lifecycle.termination import stop_cell
 from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.middleware.encoding import encoding_of
@@ -166,7 +168,7 @@ class HostedActors:
             reply.set_result(cell is not None)
             return
         if cell is None:
-            reply.set_exception(system.missing(header.path, None, suggests=False))
+            reply.set_exception(missing(system, header.path, None, suggests=False))
             return
         message = self._decode(cell, Encoded(header.type_name, data))
         reply.set_message(message, system)
@@ -206,7 +208,7 @@ def _hand_back(system: System | None, path: str, reply: RemoteReply) -> bool:
     if cell is not None and host is not None and (system.closing or not host.is_owner()):
         # Stop it now, and not when the shutdown reaches it: a handler may wait for the sender.
         call_when_stopped(cell, lambda _: reply.finish("moved"))
-        system.stop_cell(cell, "graceful")
+        stop_cell(cell, "graceful")
         return True
     if system.closing:
         reply.finish("moved")

@@ -30,6 +30,7 @@ from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import pairs
 from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.remote.cells import RemoteCell
+from effactor_interpreters.runtime.lifecycle.termination import stop_cell
 from effactor_interpreters.runtime.messages.replies import handler_failed
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.part import topics_of
@@ -187,7 +188,7 @@ class RedisRegistryStore(RegistryStore):
             if cell is not None:
                 if cell.cold_state.in_last_hooks:
                     cell.cancel()  # a stop would let `on_stopped` finish
-                self._system.stop_cell(cell, "now")
+                stop_cell(cell, "now")
 
     def _sweep(self) -> None:
         """Delete the claims of dead processes among the next ones; continue if there were some."""

@@ -18,9 +18,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.registry import Names
+    from effactor_interpreters.runtime.scheduling.system_names import SystemNames
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.storage.database import Database
 
@@ -59,7 +58,7 @@ class World(Protocol):
     direct: bool
     instant: bool
     reaches_servers: bool
-    names: Names  # for systems that are given none
+    names: SystemNames  # for systems that are given none
 
     @property
     def random(self) -> Random:
@@ -110,7 +109,7 @@ class World(Protocol):
         """
         ...
 
-    def wake(self, cell: ConfiguredCell) -> None:
+    def wake(self, cell: Cell) -> None:
         """Learn that a cell whose messages wait in a queue of its own has some."""
 
     def cores(self) -> int:
@@ -136,7 +135,7 @@ class World(Protocol):
     def put_back(self, cell: Cell, items: list[Any]) -> None:
         """Bring mailbox items to a cell a second time, before all others, in order."""
 
-    def pass_on(self, cell: ConfiguredCell, item: Any) -> None:
+    def pass_on(self, cell: Cell, item: Any) -> None:
         """Bring an item to a cell that has waited for the messages in the cell's inbox."""
 
     def returning(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from dataclasses import dataclass
 from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -16,6 +17,8 @@ from simulation.runtime.workers import Worker
 
 from effactor import ActorRef, Do, SendOptions, free_sleep, free_stop, gather, program
 from effactor.errors import ActorStopped, EffactorError, NameTaken
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.parts import Part
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
@@ -28,6 +31,19 @@ Step = tuple[Any, ...]
 `("ask", name, job, timeout, options)`, `("asks", [(name, job, timeout, options), ...])`."""
 
 TICK = 0.5
+
+
+@dataclass
+class _Spawns(Part):
+    """Keeps every cell that is made, and its mailbox."""
+
+    cells: list[Any]
+    queues: list[Any]
+
+    def configure(self, cell: Cell) -> None:
+        self.cells.append(cell)
+        if cell.queue is not None:
+            self.queues.append(cell.queue)
 
 
 class Play:
@@ -65,16 +81,7 @@ class Play:
         self.depth: int = len(system_of(self.system).pool)
         self._number = 0
         self._tasks: list[asyncio.Task[Any]] = []
-        create: Callable[..., Any] = system_of(self.system).create
-
-        def recorded(*args: Any, **kwargs: Any) -> Any:
-            cell = create(*args, **kwargs)
-            self.cells.append(cell)
-            if getattr(cell, "queue", None) is not None:
-                self.queues.append(cell.queue)
-            return cell
-
-        system_of(self.system).create = recorded  # type: ignore[method-assign]
+        system_of(self.system).parts.attach(_Spawns(self.cells, self.queues))
         sim.always(self.ledger.check, name="the ledger")
         if seed % 5 == 4:
             # Then all messages travel in envelopes, of all actors.

@@ -10,18 +10,15 @@ from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
 from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.lifecycle.termination import (
-    policy_of,
-    stop_by_policy,
-    when_stopped,
-)
+from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of, stop_by_policy
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.messages.system_messages import START
 from effactor_interpreters.runtime.scheduling.current_task import coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Callable, Generator
     from contextvars import Context
 
     from effactor.actors._actor import Actor
@@ -53,8 +50,15 @@ class Worker(Routee):
 class PoolRouter(Router):
     """The router of a pool: its routees are workers, children of the front."""
 
-    def __init__(self, front: ConfiguredCell, pool: Pool[Any]) -> None:
+    def __init__(
+        self,
+        front: ConfiguredCell,
+        pool: Pool[Any],
+        create_worker: Callable[[PoolRouter, object, str], Cell],
+    ) -> None:
+        """Begin; *create_worker* makes a worker from its factory and its name."""
         super().__init__(front, 0)
+        self._create_worker = create_worker
         self._pool = pool
         self._workers: Behavior | None = None  # how its workers behave, once there was one
         self._knows_policy = False
@@ -74,9 +78,9 @@ class PoolRouter(Router):
     @coroutine
     def begin(self) -> Generator[Any, Any, None]:
         """Start the workers."""
-        front, system = self.front, self.front.system
+        system = self.front.system
         for number in range(1, self._pool.size + 1):
-            made = system.create(front, self._pool.worker, str(number), member_of=self)
+            made = self._create_worker(self, self._pool.worker, str(number))
             worker = cast("Worker", made)
             if worker.starting:
                 wait = Wait(worker, START_OF)

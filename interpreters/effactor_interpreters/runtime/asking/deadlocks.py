@@ -18,13 +18,14 @@ from effactor_interpreters.runtime.messages.replies import (
     subject,
     when_settled,
 )
+from effactor_interpreters.runtime.parts import Part
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.scheduler import Run
+from effactor_interpreters.runtime.scheduling.runs import Run
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+    from effactor_interpreters.runtime.system.system import System
 
 
 def find_cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:
@@ -84,9 +85,9 @@ def _sentence(who: Cell, whom: Cell, about: Any) -> str:
 class Outsider:
     """Stands for a task or a run that takes the items of a stream, as an actor does."""
 
-    def __init__(self, system: Scheduler, who: Any) -> None:
+    def __init__(self, system: System, who: Any) -> None:
         """Begin; *who* is the task or run."""
-        self.system: Scheduler = system
+        self.system: System = system
         self.asked: Asked | None = None  # what it waits for
         # It must not be kept: it has what it raised, and so the stream.
         self._who = ref(who)
@@ -120,6 +121,13 @@ class Asked:
     end: tuple[Any, int] | None = None
 
 
+class Outsiders(Part):
+    """The tasks and runs that take the items of streamed replies in one system."""
+
+    def __init__(self) -> None:
+        self.by_owner: WeakKeyDictionary[Any, Outsider] = WeakKeyDictionary()
+
+
 def fail(reply: Any, deadlock: Deadlock) -> None:
     """Let an ask end whose reply will never come."""
     fiber = reply.fiber if isinstance(reply, FiberWait) else None
@@ -146,17 +154,17 @@ def fail_soon(who: Any, cell: Cell, reply: Any, message: Any) -> None:
     cell.system.loop.call_soon(look_again)
 
 
-def outsider(system: Scheduler, who: Any = None) -> Outsider | None:
+def outsider(system: System, who: Any = None) -> Outsider | None:
     """Return what stands for a task or a run, or for the task that runs, if there is one."""
     if who is None:
         who = current_tasks.get(system.loop)
         if who is None:
             return None
-    if system.outsiders is None:
-        system.outsiders = WeakKeyDictionary()
-    found = system.outsiders.get(who)
+    outsiders = system.parts.find(Outsiders) or system.parts.attach(Outsiders())
+    found = outsiders.by_owner.get(who)
     if found is None:
-        found = system.outsiders[who] = Outsider(system, who)
+        found = Outsider(system, who)
+        outsiders.by_owner[who] = found
     return found
 
 
@@ -166,6 +174,9 @@ def outsider_waits(cell: Cell, reply: Any, message: Any) -> None:
     It cannot if the actor waits, perhaps through others, for the sender to take an item.
     """
     system = cell.system
+    outsiders = system.parts.find(Outsiders)
+    if outsiders is None or reply.done():
+        return
     if isinstance(reply, FiberWait):
         fiber = reply.fiber
         # As for actors: what a branch waits for is no lasting deadlock.
@@ -174,8 +185,7 @@ def outsider_waits(cell: Cell, reply: Any, message: Any) -> None:
         who = fiber.owner
     else:
         who = current_tasks.get(system.loop)
-    outsiders = system.outsiders
-    taker: Any = None if outsiders is None or who is None else outsiders.get(who)
+    taker: Any = None if who is None else outsiders.by_owner.get(who)
     if taker is None:
         return
     if find_cycle(taker, cell, message) is not None:

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.asking.ask import patience
+from effactor_interpreters.runtime.asking.ask import ask_nowait, patience
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
@@ -97,8 +97,7 @@ class _Asking:
             self.promised.set_running_or_notify_cancel()  # for those who wait for several
             return
         try:
-            sent = self._cell.ask_nowait(self._message, self._timeout, self._options)
-            future = asyncio.ensure_future(sent)
+            future = ask_nowait(self._cell, self._message, self._timeout, self._options)
         except Exception as error:
             # Otherwise, the caller on the other thread would wait for ever.
             self._fail(error)

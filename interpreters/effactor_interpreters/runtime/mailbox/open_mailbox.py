@@ -12,7 +12,7 @@ from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of, opened
 from effactor_interpreters.runtime.messages.replies import when_settled
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.scheduling.scheduler import actor_of
+from effactor_interpreters.runtime.scheduling.runs import actor_of
 from effactor_interpreters.runtime.scheduling.states import NO_MESSAGE, STASHED
 
 if TYPE_CHECKING:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import gc
+import logging
 import sys
 from asyncio import CancelledError
-from collections import deque
+from collections import Counter, deque
 from dataclasses import dataclass
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
@@ -16,6 +17,7 @@ from effactor._quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, HandlerFailed, MessageDropped, Unhandled
 from effactor.events import Dropped
+from effactor.traces._record import brief
 from effactor_interpreters.runtime.messages.replies import handler_failed, reject, settle
 
 if TYPE_CHECKING:
@@ -157,3 +159,36 @@ def tell_of_drop(envelope: MessageEnvelope, error: BaseException) -> None:
     system = envelope.cell.system
     if system.traced and Dropped in system.events.wanted:
         system.events.emit(Dropped(envelope, envelope.message, system.loop.time(), error))
+
+
+_MAX_TARGETS: Final = 100
+"""For how many actors lost messages are counted apart."""
+
+
+@final
+class LostMessages:
+    """Logs the first lost message of each actor and cause, and counts the others."""
+
+    def __init__(self) -> None:
+        self._counts = Counter[tuple[str, str]]()  # by target and cause
+
+    def add(self, log: logging.Logger, dead_letter: DeadLetter, cause: str) -> None:
+        """Count a dead letter; *cause* is one of the constants of this module."""
+        key = (dead_letter.target, cause)
+        if key not in self._counts and len(self._counts) >= _MAX_TARGETS:
+            key = ("other actors", cause)
+        self._counts[key] += 1
+        if self._counts[key] > 1:
+            return
+        reason = dead_letter.reason
+        if cause in {NOBODY, UNSTARTED}:
+            reason = f"the actor {reason}"
+        text = "%s: unhandled message %s: %s; more unhandled messages are counted, not logged"
+        log.warning(text, dead_letter.target, brief(dead_letter.message), reason)
+
+    def log_totals(self, log: logging.Logger) -> None:
+        """Say how many messages were lost, now that the system ends."""
+        for (target, cause), number in self._counts.items():
+            if number > 1:
+                log.warning("%s: %d unhandled messages in total (%s)", target, number, cause)
+        self._counts.clear()

@@ -32,12 +32,12 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.context_propagation import Carried
     from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.actors.router import Router
-    from effactor_interpreters.runtime.scheduling.scheduler import Run
+    from effactor_interpreters.runtime.scheduling.configuration import Routing
+    from effactor_interpreters.runtime.scheduling.runs import Run
 
 _NO_HEADERS: Final[Mapping[str, Any]] = MappingProxyType({})
 
-ACTS_FOR: Final[ContextVar[MessageEnvelope | Router | None]] = ContextVar(
+ACTS_FOR: Final[ContextVar[MessageEnvelope | Routing | None]] = ContextVar(
     "effactor_acts_for", default=None
 )
 """In the tasks that a handler makes, if it is followed or may overlap others: its envelope, or
@@ -105,7 +105,7 @@ class MessageEnvelope:
         self.stashed: bool  # whether its handler has set it aside: it comes again
         # The envelope that its sender was handling, if that is known, or for a task the router
         # whose handler made it; None once it has been handled.
-        self.caused_by: MessageEnvelope | Router | None = None
+        self.caused_by: MessageEnvelope | Routing | None = None
         system = cell.system
         self.cell: Cell = cell
         self.message: Any = message

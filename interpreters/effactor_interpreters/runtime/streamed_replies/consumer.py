@@ -6,18 +6,14 @@ from asyncio import CancelledError, Future
 from dataclasses import dataclass
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
 
-from returns.maybe import Nothing, Some
 from typing_extensions import TypeVar, override
 
-from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor.streams._stream import unacknowledged
-from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
 from effactor_interpreters.runtime.asking.deadlocks import outsider
 from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.outcomes import as_failure
 from effactor_interpreters.runtime.messages.replies import (
     FiberWait,
     Wait,
@@ -27,7 +23,7 @@ from effactor_interpreters.runtime.messages.replies import (
     when_settled,
 )
 from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.scheduler import Run, check_here
+from effactor_interpreters.runtime.scheduling.loop_checks import check_here
 from effactor_interpreters.runtime.streamed_replies.stream import Stream
 
 if TYPE_CHECKING:
@@ -37,7 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.scheduling.scheduler import Scheduler
+    from effactor_interpreters.runtime.system.system import System
 
 T = TypeVar("T")
 
@@ -153,7 +149,7 @@ class Loop(Generic[T]):
         self._ended()
 
 
-def on_its_thread(system: Scheduler, function: Callable[..., object], *args: Any) -> None:
+def on_its_thread(system: System, function: Callable[..., object], *args: Any) -> None:
     """Call a function on the system's thread, now or soon: garbage is collected on any thread."""
     if get_ident() == system.thread:
         function(*args)
@@ -344,92 +340,3 @@ def stream_to(
     seconds = patience(system, timeout, "ask_stream")
     envelope = MessageEnvelope(cell, message, "ask", asker, options, limit_of(asker))
     return Stream(envelope, seconds, ahead)
-
-
-def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
-    """Send the message; the stream ends with the program's scope."""
-    owner = fiber.owner
-    system, ref, message = owner.system, operation.ref, operation.message
-    cell = system.receiver(ref, asked=message)
-    if cell is None:
-        raise OperationFailed(system.nobody(ref, message))
-    timeout = patience(system, operation.time_limit, "free_ask_stream")
-    limit, outer = fiber.time_limit, limit_of(owner)
-    if outer is not None:
-        limit = outer if limit is None else min(limit, outer)
-    envelope = MessageEnvelope(cell, message, "ask", owner, operation.options, limit)
-    stream = Stream(envelope, timeout, operation.credits)
-    replies: Replies[Any, Any] = Replies(ref, message, stream)
-    # A program that never ends may open any number of streams, so each removes its finalizer.
-    remove_finalizer = fiber.its_scope().add_finalizer(CloseReplies(replies))
-    stream.at_end.append(remove_finalizer)
-    stream.send()
-    return replies
-
-
-class _FiberItemWait(FiberWait):
-    """What a fiber waits for until the next item is there."""
-
-    def __init__(self, stream: Stream, fiber: Fiber, target: Cell, message: Any) -> None:
-        super().__init__(fiber, target, message)
-        self._stream = stream
-
-    @override
-    def set_result(self, value: Any) -> None:
-        """Resume the fiber with the item."""
-        fiber = self._take()
-        if fiber is None:
-            return
-        try:
-            item = _next(self._stream)
-        except OperationFailed as failed:
-            fiber.resume_failed(failed.error)
-        else:
-            fiber.resume(item)
-
-    @override
-    def link(self) -> Link | None:
-        """Return the ask without whose reply the program can never go on, if it is one."""
-        return None if self._stream.is_coming else super().link()
-
-
-def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> Any:
-    """Return the next item, or wait for it."""
-    stream: Stream = operation.replies.stream
-    stream.taken_by(_taker(fiber))
-    if stream.items or stream.is_over:
-        return _next(stream)
-    next_item(stream, Asker(fiber.owner.system, fiber), partial(_FiberItemWait, stream))
-    return SUSPENDED
-
-
-def _next(stream: Stream) -> Any:
-    if stream.items:
-        return Some(stream.take())
-    stream.end()
-    error = stream.error
-    if error is None:
-        return Nothing
-    if stream.handler_raised:
-        error = as_failure(stream.cell, stream.envelope.message, error)
-    raise OperationFailed(error)
-
-
-def _taker(fiber: Fiber) -> Any:
-    owner = fiber.owner
-    if fiber.parent is not None:
-        return None
-    return outsider(owner.system, owner) if isinstance(owner, Run) else owner
-
-
-def _close_replies(operation: CloseReplies, _fiber: Fiber) -> None:
-    """Leave a stream."""
-    operation.replies.stream.close()
-
-
-STREAMING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
-    AskStream: _ask,
-    NextReply: _next_reply,
-    CloseReplies: _close_replies,
-}
-"""What the operations of streams do."""

@@ -8,13 +8,15 @@ import itertools
 from asyncio import CancelledError
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Self
+from itertools import takewhile
+from typing import TYPE_CHECKING, Any, Final, Self, cast
 from weakref import WeakKeyDictionary
 
 from effactor import events
 from effactor._arguments import check_callable, count
 from effactor._quoting import quoted
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.actors.configured import configure_later
+from effactor_interpreters.runtime.scheduling.loop_checks import check_here
 from effactor_interpreters.runtime.stream_sources import Channel
 
 if TYPE_CHECKING:
@@ -149,9 +151,12 @@ class Events:
         :meta private:
         """
         self.wanted = frozenset(kind for kind, listeners in self._of_kind.items() if listeners)
-        self._system.observe(
-            observed=bool(self.wanted), traced=not self.wanted.isdisjoint(_OF_MESSAGES)
-        )
+        system = self._system
+        wants_envelopes = not self.wanted.isdisjoint(_OF_MESSAGES) or bool(system.carrier)
+        system.observed = bool(self.wanted)
+        system.traced = wants_envelopes or system.slow is not None
+        if wants_envelopes:
+            _give_envelopes_to_all(system)
 
     def emit(self, event: events.SystemEvent) -> None:
         """Call all listeners of this kind of event."""
@@ -175,7 +180,7 @@ class EventStream:
         self._channel = Channel[Any](count("stream", "capacity", capacity), "drop_oldest")
         self._turn = asyncio.Lock()  # several tasks may take events, but a channel serves one
         # The system holds only the channel, so a stream that is left by `break` is garbage.
-        self._subscription = system.events.subscribe(self._channel.offer_nowait, *kinds)
+        self._subscription = events_of(system).subscribe(self._channel.offer_nowait, *kinds)
 
     @property
     def missed(self) -> int:
@@ -221,3 +226,17 @@ class EventStream:
             return
         with suppress(RuntimeError):  # garbage is collected on any thread; the loop may close
             system.loop.call_soon_threadsafe(subscription.cancel)
+
+
+def _give_envelopes_to_all(system: System) -> None:
+    """Configure the plain cells. Only those spawned since the last call can be plain."""
+    newest_first = reversed(system.cells.values())
+    for cell in list(takewhile(lambda cell: not cell.cold_state.is_traceable, newest_first)):
+        cell.cold_state.is_traceable = True
+        if cell.is_plain:
+            configure_later(cell)
+
+
+def events_of(system: System) -> Events:
+    """Return the events of a system, with the methods that users have."""
+    return cast("Events", system.events)

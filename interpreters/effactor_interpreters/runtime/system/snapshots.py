@@ -19,12 +19,13 @@ from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
 from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.runtime.actors.finding import nearest
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.lifecycle.instance import restore
 from effactor_interpreters.runtime.messages.envelope import Question
 from effactor_interpreters.runtime.messages.replies import Callback, reject
 from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.scheduling.scheduler import check_here
+from effactor_interpreters.runtime.scheduling.loop_checks import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
@@ -152,7 +153,7 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
         check_type("load_state", "the keys of states", path, str, "paths")
         cell = system.cells.get(path) or system.cells.get(system.relative(path))
         if cell is None or not cell.is_alive:
-            missing[path] = system.nearest(path)
+            missing[path] = nearest(system, path)
         elif cell in found:
             raise ValueError(
                 f"load_state: states has {cell.ref.path!r} twice, also as {cell.full_path!r}"

@@ -39,7 +39,7 @@ from effactor.topics._broker import MALFORMED, Broker, Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import PAUSE
 from effactor_interpreters.fibers.context_propagation import using
-from effactor_interpreters.runtime.lifecycle.termination import call_when_stopped
+from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
 from effactor_interpreters.runtime.messages.replies import settle
 
@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Batch, Member, Output
     from effactor.topics._topic import Subscription, Topic
+    from effactor_interpreters.runtime.actors.actor_cell import ActorCell
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
@@ -366,7 +367,8 @@ class GroupConsumer:
             key = batch.messages[number][1]
             headers = dict(batch.headers_of(number), topic=batch.topic, key=key, lease=batch.lease)
             options = SendOptions(id=batch.id_of(number), headers=headers)
-        asking = self._cell.ask(message, timeout=self._subscription.lease, options=options)
+        cell = cast("ActorCell", self._cell)
+        asking = cell.ask(message, timeout=self._subscription.lease, options=options)
         if (carried := getattr(batch.messages[number], "carried", None)) is None:
             await asking
         else:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from effactor.streams._join import Late
 from effactor.topics._operations import Publish, Subscribe, Subscribers
 from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.dispatch.suspension import await_in_task
+from effactor_interpreters.runtime.actors.finding import nobody, receiver
+from effactor_interpreters.runtime.dispatch.task_calls import await_in_task
 from effactor_interpreters.runtime.messages import dead_letters
 from effactor_interpreters.runtime.topics.part import topics_of
 
@@ -36,8 +37,9 @@ def _subscribers(operation: Subscribers, fiber: Fiber) -> tuple[ActorRef[Any], .
 def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
     """Let an actor receive messages of topics, or no longer."""
     owner, system, ref = fiber.owner, fiber.owner.system, operation.ref
+    cell: Cell | None
     if ref is not None:
-        cell = system.receiver(ref)
+        cell = receiver(system, ref)
     elif isinstance(owner, Cell):
         cell = owner.front
     else:
@@ -50,7 +52,7 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
         if cell is not None:
             topics_of(system).unsubscribe(operation.subscription, cell)
     elif cell is None:
-        raise system.nobody(cast("ActorRef[Any]", ref), operation.subscription)
+        raise nobody(system, cast("ActorRef[Any]", ref), operation.subscription)
     else:
         topics_of(system).subscribe(operation.subscription, cell)
 

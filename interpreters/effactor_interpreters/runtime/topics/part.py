@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.programs._operation import remote_address
 from effactor.topics._broker import Broker
-from effactor.topics._topic import subscription_of
+from effactor.topics._topic import Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.parts import Part, Reading
-from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
+from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
@@ -144,3 +145,16 @@ class Topics(Part):
                     Reading(sum(group.behind), {_TOPIC: group.topic, _GROUP: group.name})
                 )
         return readings
+
+
+def open_messages(
+    system: System, topic: Topic[Any] | Subscription[Any], capacity: int = MOST_WAITING
+) -> Messages:
+    """Subscribe code outside of actors, as `ActorSystem.messages` describes."""
+    system.bind()
+    subscription = subscription_of("messages", topic)
+    subscriptions = topics_of(system)
+    count("messages", "capacity", capacity)
+    if subscription.group is None:
+        return Messages(Buffer(subscriptions, subscription, capacity))
+    return Messages(Membership(subscriptions, subscription))

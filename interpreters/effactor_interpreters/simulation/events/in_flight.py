@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.scheduling.scheduler import Run
+    from effactor_interpreters.runtime.scheduling.runs import Run
     from effactor_interpreters.runtime.system.system import System
     from effactor_interpreters.simulation.events.events import Channel
 

@@ -21,7 +21,7 @@ from typing_extensions import override
 from effactor.faults._fault import OUTCOMES, called
 from effactor.programs._call import answer_keys
 from effactor.programs._typevars import A
-from effactor_interpreters.runtime.lifecycle.instance import crash
+from effactor_interpreters.runtime.lifecycle.crashes import crash
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
 from effactor_interpreters.storage.database import Database

@@ -1,0 +1,309 @@
+"""`ActorCell`: a cell with the methods of a ref, and with the code that runs its handlers.
+
+The cell is also the asyncio task of its handlers. asyncio accepts an object that is no `Task` as
+the current task. So the cell steps its handlers' coroutines itself, in a pooled driver, and there
+is no task per actor or per message. An ask of an idle actor runs on the sender's stack; everything
+else goes through the system's run queue.
+
+Rejected:
+
+* A task and a queue for each actor. An ask then takes two turns of the event loop: in the
+  prototype, it was 12 to 26 times slower, and an idle actor took 27 times the memory.
+* Awaiting the handler in the sender's task. The sender's timeout would cancel the handler in the
+  middle, and the two would share their context variables.
+* Starting the handler in the sender's task, and moving it to a new task when it waits. An
+  `asyncio.timeout` or a `TaskGroup` that it has entered by then would cancel the sender.
+* Eager tasks. Python 3.11 has them only in pure Python, where an ask took 5 times as long.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from functools import partial
+from threading import get_ident
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef, HowToStop
+from effactor.programs._call import current_key
+from effactor.programs._operation import check_stop_mode
+from effactor.programs._program import Program
+from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
+from effactor_interpreters.fibers.synchronous import answer_of
+from effactor_interpreters.runtime.actors.cell import Cell
+from effactor_interpreters.runtime.asking.ask import (
+    Pending,
+    ask_nowait,
+    awaiting,
+    go_on,
+    join,
+    send_ask,
+    tell_in_envelope,
+    time_to_wait,
+)
+from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
+from effactor_interpreters.runtime.dispatch.driver import UNFINISHED
+from effactor_interpreters.runtime.dispatch.suspension import goes_on
+from effactor_interpreters.runtime.dispatch.task_fallback import process_in_task
+from effactor_interpreters.runtime.lifecycle.termination import close, stop_cell, stop_idle, stopped
+from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, envelope_of
+from effactor_interpreters.runtime.messages.outcomes import GENERATOR, WORK
+from effactor_interpreters.runtime.messages.replies import EndCallback, ProgramWait, Wait, wait_for
+from effactor_interpreters.runtime.middleware.pipeline import timed_program
+from effactor_interpreters.runtime.scheduling.current_task import coroutine, current_tasks, known_as
+from effactor_interpreters.runtime.scheduling.loop_checks import check_here
+from effactor_interpreters.runtime.scheduling.runs import acting
+from effactor_interpreters.runtime.scheduling.states import NO_MESSAGE, STASHED
+from effactor_interpreters.runtime.scheduling.turn import IDLE, STOPPED
+from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
+from effactor_interpreters.runtime.system.system import MANY_TOLD, System
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Generator
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._envelope import SendOptions
+
+
+@known_as("ActorRef")
+class ActorCell(Cell):
+    """The base of all kinds of cells. An `ActorRef` is bound to one."""
+
+    __slots__ = ()
+
+    def __init__(self, system: System, actor: Actor[Any], parent: Cell | None, path: str) -> None:
+        variables = system.new_context()
+        if current_key.get() is not None:
+            # The actor must not inherit the key of the step or message that starts it.
+            variables.run(current_key.set, None)
+        super().__init__(system, parent, variables)
+        self.ref = ActorRef(path, system.incarnation, self)
+        self.adopt(actor)
+
+    def next_task_id(self) -> str:
+        """Name a task that has no id, unlike any other of the system."""
+        return f"{self.system.events.next_span()}"
+
+    def current_envelope(self) -> MessageEnvelope | None:
+        """Return the envelope of the message that is handled, if it has something to pass on."""
+        system = self.system
+        return envelope_of(system.current_cell()) if system.limits else None
+
+    def threaded(self, method: Callable[..., Any]) -> Callable[[Any], Any] | None:
+        """Return a function that calls a blocking *method* in a thread, for the running handler.
+
+        None if the `def` handlers of the actor run on the event loop.
+        """
+        envelope = envelope_of(self.system.current_cell())
+        configuration = None if envelope is None else envelope.cell.configuration
+        if envelope is None or configuration is None or configuration.dispatcher is None:
+            return None
+        return partial(configuration.dispatcher.run, self, envelope, method)
+
+    async def ask(
+        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
+    ) -> Any:
+        """Send a message and wait for its reply."""
+        system = self.system
+        if timeout is None:
+            timeout = system.ask_timeout
+        if (
+            timeout is None
+            and options is None
+            and self.is_plain
+            and self.state == IDLE
+            and type(message) in self.behavior.every
+            and system.pool
+            and not system.limits
+            and getattr(current_tasks.get(system.loop), "time_limit", None) is None
+            and system.time_slice.has_time()
+        ):
+            # Shortcut of `send_ask`. Without it such an ask takes a quarter longer.
+            answer = self.take_turn((self, None, message), None)
+            if type(answer) not in UNFINISHED:
+                return answer
+            answer = Pending(go_on(self, message, None, answer))
+        else:
+            timeout = time_to_wait(system, "ask", timeout, options)
+            answer = send_ask(self, message, None, timeout, options)
+            if type(answer) is not Pending:
+                return answer
+        reply = answer.reply
+        asker = system.current_cell() if reply.__class__ is Wait else None
+        timer = awaiting(self, reply, message, timeout, asker, answer.spent)
+        _since = system.world.clock()  # `dump` reads it, with the actor and the message
+        try:
+            return await (reply if asker is None else wait_for(reply))
+        except CancelledError:
+            system.world.asker_left(self)
+            raise
+        finally:
+            if timer is not None:
+                timer.cancel()
+
+    def ask_nowait(
+        self, message: Any, timeout: float | None, options: SendOptions | None = None
+    ) -> Awaitable[Any]:
+        """Send a message at once; the result is a future of its reply."""
+        return ask_nowait(self, message, timeout, options)
+
+    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+        """Send a message."""
+        system = self.system
+        system.told += 1
+        if system.told >= MANY_TOLD:
+            await system.let_others_run()
+        tell_in_envelope(self, message, options, "tell")
+
+    @override
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+        """Send a message."""
+        tell_in_envelope(self, message, options)
+
+    @override
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+        """Tell a message, for a program or a coroutine.
+
+        Returns:
+            A reply that is settled when the message has found room; None if it has.
+        """
+        self.tell_nowait(message, options)
+
+    ask_stream = ask_stream
+
+    tell_threadsafe = tell_from_thread
+
+    ask_threadsafe = ask_from_thread
+
+    @override
+    def process(self, inbox: Any) -> None:
+        """Handle a batch of *inbox*, a deque of items, until a handler waits."""
+        if self.system.native:
+            self.take_turn((self, inbox, None), None)
+        else:
+            process_in_task(self, inbox)
+
+    @override
+    def outlives_cancel(self) -> None:
+        goes_on(self)
+
+    @override
+    def crashed(self, error: BaseException) -> None:
+        """Stop at once: KeyboardInterrupt and its like are for the whole process."""
+        for _slot, driver in () if self.leads is None else self.leads.cut_off():
+            driver.close()
+        for child in list(self.children.values()):
+            child.crashed(error)
+            if child.driver is not None:
+                child.driver.close()
+        close(self, f"stopped because of {quoted(error)}")
+        stopped(self)
+
+    @override
+    @coroutine
+    def finish(
+        self, work: Any, message: Any = NO_MESSAGE, time_limit: float | None = None
+    ) -> Generator[Any, Any, Any]:
+        """Finish a program or coroutine that a handler or hook returned, in the driver.
+
+        Without a *message* it is a hook's. The program's asks inherit the *time_limit*. The result
+        is `STASHED` if the program set the message aside.
+        """
+        while isinstance(work, WORK):
+            if isinstance(work, GENERATOR):
+                raise _not_a_reply(self, message, work)
+            if isinstance(work, Program):
+                self.handling = message
+                try:
+                    work = yield from self.run_program(work, time_limit)  # pyright: ignore[reportUnknownArgumentType]
+                    if self.handling is STASHED:
+                        work = STASHED
+                finally:
+                    self.handling = NO_MESSAGE
+                break
+            work = yield from work  # pyright: ignore[reportUnknownVariableType]
+        return work  # pyright: ignore[reportUnknownVariableType]
+
+    @override
+    @coroutine
+    def run_program(
+        self, program: Program[Any, Any, Any], time_limit: float | None = None
+    ) -> Generator[Any, Any, Any]:
+        """Run a program as this actor, in the driver or a coroutine that it runs."""
+        fiber = self.system.new_fiber(self.system.table, self)
+        if time_limit is not None:
+            fiber.deadline = FiberDeadline(time_limit, reaches=False)
+        if self.system.slow is None:
+            outcome = fiber.start(program)
+        else:
+            outcome = timed_program(self, fiber.start, program)
+        if outcome is None:
+            outcome = yield from wait_for(ProgramWait(fiber))
+        return answer_of(outcome)
+
+    def run_fiber(self, fiber: Fiber) -> None:
+        """Let a program that runs as this actor go on now; after a crash, never."""
+        if self.system.native:
+            self.run_beside(self._fiber_turn, fiber)
+        else:
+            with acting(self):
+                self.run_beside(self._fiber_turn, fiber)
+
+    def _fiber_turn(self, fiber: Fiber) -> None:
+        if self.system.slow is None:
+            fiber.turn()
+        else:
+            timed_program(self, fiber.turn)
+
+    def add_done_callback(self, function: Callable[[Any], object], *, context: Any = None) -> None:
+        """Call *function* with this object when the actor has stopped, as a task does."""
+        callback, front = EndCallback(self, function, context), self.front
+        if front.state == STOPPED:
+            callback.set_result(None)
+        else:
+            front.cold_state.joiners[callback] = None
+
+    def remove_done_callback(self, function: Callable[[Any], object]) -> int:
+        """Take back the callbacks of this function, and return how many that were."""
+        cold_state = self.front.cold_state
+        before = cold_state.joiners
+        cold_state.joiners = {
+            each: None
+            for each in before
+            if type(each) is not EndCallback or each.function != function
+        }
+        return len(before) - len(cold_state.joiners)
+
+    async def stop(self, mode: HowToStop) -> None:
+        """Ask the actor to stop."""
+        if mode != "graceful" or not stop_idle(self):
+            self.stop_nowait(mode, "stop")
+
+    def stop_nowait(self, mode: HowToStop, where: str = "stop_nowait") -> None:
+        """Ask the actor to stop, as the function that *where* names."""
+        check_stop_mode(where, mode)
+        if get_ident() != self.system.thread:
+            check_here(self.system, f"ref.{where}")
+        stop_cell(self, mode)
+
+    async def join(self) -> None:
+        """Wait until the actor has stopped."""
+        system = self.system
+        if self.state == STOPPED:
+            if not system.world.direct:
+                system.world.found_closed(self)
+            return
+        check_here(system, "ref.join")
+        await join(self)
+
+
+def _not_a_reply(cell: Cell, message: Any, generator: Any) -> TypeError:
+    """Make the error of a handler that returns an async generator instead of being one."""
+    what = "a hook" if message is NO_MESSAGE else f"the handler for {type(message).__name__}"
+    return TypeError(
+        f"{what} of {cell.full_path} returned the async generator {generator.__qualname__}(), but "
+        "it must yield the items itself; write an `async def` handler with `async for item in "
+        "...: yield item`"
+    )

@@ -1,0 +1,203 @@
+"""Find the actor of a path or a ref, and explain why there is none."""
+
+from __future__ import annotations
+
+import difflib
+from dataclasses import dataclass
+from itertools import islice
+from typing import TYPE_CHECKING, Any, Final, Never, cast
+
+from effactor._arguments import waiting_time
+from effactor._quoting import quoted
+from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
+from effactor.actors._virtual import ROOT
+from effactor.errors import ActorNotFound, ActorStopped, HandlerFailed
+from effactor.programs._operation import check_stop_mode
+from effactor_interpreters.fibers.outcomes import OperationFailed
+from effactor_interpreters.runtime.messages.dead_letters import NOBODY
+from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.scheduling.current_task import known_as
+from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
+
+if TYPE_CHECKING:
+    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.runtime.actors.actor_cell import ActorCell
+    from effactor_interpreters.runtime.system.system import System
+
+_FEW: Final = 20
+
+
+_COMPARED_PATHS: Final = 50
+"""How many paths are compared with an unknown one. Each takes much longer than a lookup."""
+
+_NO_ASK: Final = object()
+
+
+def ref_at(system: System, path: str) -> ActorRef[Any]:
+    """Find a living actor by its path, with or without the system's name in front.
+
+    Raises:
+        ActorNotFound: If there is none.
+    """
+    if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
+        raise TypeError(f"get_actor: path must be a string, got {quoted(path)}")
+    cell = system.at(path)
+    if cell is None:
+        raise ActorNotFound(path, nearest(system, path))
+    return cell.ref
+
+
+def known_cell(system: System, ref: ActorRef[Any]) -> ActorCell | None:
+    """Find the actor that a ref names, also if it has stopped; None if there is none."""
+    bound: Any = binding_of(ref)
+    home = getattr(bound, "system", None)
+    # The actors of a private system are found through their refs only.
+    if home is system or (home is not None and home.is_private):
+        found: ActorCell = bound
+        return found
+    return cast("ActorCell | None", system.find(ref))
+
+
+def receiver(system: System, ref: ActorRef[Any], *, asked: object = _NO_ASK) -> ActorCell | None:
+    """Find whom a message goes to: as `known_cell`, or a virtual actor, made if need be.
+
+    If a program has *asked* a message, an error of the constructor is the failure of that ask.
+    """
+    if ref.incarnation is not None or not ref.path.startswith(ROOT):
+        return known_cell(system, ref)
+    try:
+        return cast("ActorCell | None", system.parts.resolve(ref))
+    except Exception as error:
+        if asked is _NO_ASK:
+            raise
+        if isinstance(error, ActorStopped) or is_declared(asked, error):
+            raise OperationFailed(error) from None
+        # As if `on_started` had raised it: whether it is the constructor is no matter.
+        raise OperationFailed(HandlerFailed(f"/{system.name}{ref.path}", asked, error)) from None
+
+
+def binding_for(system: System, where: str, target: ActorRef[Any] | str) -> Binding | MissingActor:
+    """Find what a path, or a ref of any origin, names, for an ask or tell from outside.
+
+    Returns:
+        The actor's binding; if the actor does not exist, a binding that raises an error.
+
+    Raises:
+        ActorNotFound: If there is no actor at the path.
+    """
+    if isinstance(target, str):
+        return binding_of(reached(system, target))
+    if not isinstance(target, ActorRef):  # pyright: ignore[reportUnnecessaryIsInstance]
+        # A class, or an actor.
+        hint = ""
+        if callable(target) or hasattr(type(target), "on_receive"):
+            hint = "; spawn the actor first, and use the ref that spawn returns"
+        raise TypeError(
+            f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
+        )
+    bound = binding_of(target)
+    if not isinstance(bound, Unbound):
+        return bound
+    cell = known_cell(system, target) if where == "stop" else receiver(system, target)
+    return cell or MissingActor(system, target)
+
+
+def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
+    """Send a timer's message, which can neither wait for room nor learn that there is none.
+
+    If the receiver does not take it, it is a dead letter.
+    """
+    try:
+        cell = receiver(system, ref)
+        if cell is None:
+            tell_nobody(system, ref, message)
+        else:
+            cell.tell_nowait(message)
+    except Exception as error:
+        system.dead_letter(message, f"/{system.name}{ref.path}", str(error))
+
+
+def reached(system: System, path: str) -> ActorRef[Any]:
+    """Find a living actor as `ref_at` does, for code outside of actors.
+
+    Raises:
+        ActorNotFound: If there is none.
+        ActorStopped: If that is because the system shuts down.
+    """
+    try:
+        return ref_at(system, path)
+    except ActorNotFound:
+        if not system.closing:
+            raise
+    reason = f"{system.closing_words}, and there is no actor at {quoted(path)} any more"
+    raise ActorStopped(f"/{system.name}", None, reason)
+
+
+def nearest(system: System, path: str) -> tuple[str, ...]:
+    """List paths of the oldest living actors that look like *path*, best first."""
+    wanted = system.relative(path)
+    candidates = list(islice(system.cells, _COMPARED_PATHS))
+    return tuple(difflib.get_close_matches(wanted, candidates, n=3, cutoff=0.5))
+
+
+def nobody(system: System, ref: ActorRef[Any], message: Any) -> ActorStopped:
+    """Make the error of an ask to a ref that names no living actor."""
+    path = f"/{system.name}{ref.path}"
+    home = getattr(binding_of(ref), "system", system)
+    if home is not system:
+        reason = f"is not the actor of this ref: the ref belongs to the system /{home.name}"
+        return ActorStopped(path, message, f"{reason}; run the program in that system")
+    if ref.path in system.cells:
+        return ActorStopped(path, message, "is a new actor: the actor of this ref has stopped")
+    return missing(system, ref.path, message)
+
+
+def missing(system: System, path: str, message: Any, *, suggests: bool = True) -> ActorStopped:
+    """Make the error of an ask to a path without an actor; it *suggests* similar paths."""
+    # Each message to a missing actor comes here, and a comparison takes 0.1 ms.
+    similar = nearest(system, path) if suggests and len(system.cells) <= _FEW else ()
+    hint = f" (did you mean {' or '.join(similar)}?)" if similar else ""
+    if path.startswith(ROOT):
+        hint = "; if it is a virtual actor, name its class in actors=[...]"
+    return ActorStopped(f"/{system.name}{path}", message, f"does not exist{hint}")
+
+
+def tell_nobody(system: System, ref: ActorRef[Any], message: Any) -> None:
+    """Make a dead letter of a message to a ref that names no living actor."""
+    error = nobody(system, ref, message)
+    system.dead_letter(message, error.target, error.reason, NOBODY)
+
+
+@known_as("ActorRef")
+@dataclass(eq=False, repr=False, slots=True)
+class MissingActor:
+    """Has those methods of a cell that are called on the result of `binding_for`."""
+
+    _system: System
+    _ref: ActorRef[Any]
+
+    async def ask(
+        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+    ) -> Never:
+        """Fail, because the actor does not exist."""
+        waiting_time("ask", timeout)
+        raise nobody(self._system, self._ref, message)
+
+    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+        """Make a dead letter of it."""
+        tell_nobody(self._system, self._ref, message)
+        await self._system.let_others_run()
+
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> ReplyStream:
+        """Fail, because the actor does not exist."""
+
+        def begin() -> Never:
+            raise nobody(self._system, self._ref, message)
+
+        return ReplyStream(begin)
+
+    async def stop(self, mode: HowToStop) -> None:
+        """Do nothing: it has stopped."""
+        check_stop_mode("stop", mode)

@@ -1,0 +1,64 @@
+"""Simulated power cuts: an actor ends without running anything, and may be started again.
+
+That is no restart by a supervisor: there is no strategy, no hook of the old instance runs, and the
+children are gone too.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from effactor_interpreters.runtime.lifecycle import termination
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.actors.cell import Cell
+
+
+def crash(cell: Cell) -> list[Any]:
+    """End a cell as a power cut would: no `finally` runs, no hook, no reply of its own.
+
+    Its children crash with it.
+
+    Returns:
+        The drivers that were cut off. The caller keeps them until the world ends, and then closes
+        them.
+    """
+    parked: list[Any] = []
+    for child in list(cell.children.values()):
+        parked += crash(child)
+    if (driver := cell.cut_off()) is not None:
+        parked.append(driver)
+    if cell.leads is not None:
+        parked += [driver for _member, driver in cell.leads.cut_off()]
+    termination.end_back_off(cell)  # there is no driver to wake, but this removes the timer
+    termination.close(cell, "crashed")
+    termination.stopped(cell)
+    cell.system.coordination.forget_waiters_of(cell)
+    return parked
+
+
+class Bystanders:
+    """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
+
+    def __init__(self, cell: Cell) -> None:
+        cold_state = cell.cold_state
+        self._joiners, cold_state.joiners = cold_state.joiners, {}
+        self._notices, cold_state.watchers = cold_state.watchers, {}
+
+    def give(self, cell: Cell) -> None:
+        """Let them wait for *cell*."""
+        if self._joiners:
+            cell.cold_state.joiners = self._joiners
+        for watcher, notice in self._notices.items():
+            cell.cold_state.watchers[watcher], notice.watched = notice, cell
+
+
+def can_revive(cell: Cell) -> bool:
+    """Tell whether an actor, which may have stopped, is one that may come back by itself.
+
+    Parts of a pool or router and ephemeral children cannot come back. An actor cannot come back
+    either if the actor that would start it has stopped. A virtual one does with its next message.
+    """
+    if cell.front is not cell or cell.system.closing or cell.cold_state.ephemeral:
+        return False
+    return cell.parent is None or cell.parent.is_alive

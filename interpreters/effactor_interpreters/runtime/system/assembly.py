@@ -1,0 +1,71 @@
+"""Puts a system together: its behavior, its world, and the parts that every system has."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor_interpreters.runtime.context.context import CellContext
+from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
+from effactor_interpreters.runtime.dispatch.driver import make_driver
+from effactor_interpreters.runtime.middleware.encoding import Encoding
+from effactor_interpreters.runtime.middleware.persistence import PersistentActors
+from effactor_interpreters.runtime.middleware.stores import Stores
+from effactor_interpreters.runtime.system.event_stream import Events
+from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
+from effactor_interpreters.runtime.system.system import System, Wiring
+from effactor_interpreters.runtime.topics.part import Topics
+from effactor_interpreters.runtime.virtual.activation import Activations
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from concurrent.futures import Executor
+    from os import PathLike
+
+    from effactor.topics._broker import Broker
+    from effactor.topics._codecs import Codec
+    from effactor_interpreters.hosts.engine_interface import Hosts
+    from effactor_interpreters.runtime.world import World
+
+WIRING: Final = Wiring(
+    operations=OPERATIONS,
+    reactions=REACTIONS,
+    make_driver=make_driver,
+    make_context=CellContext,
+    make_listeners=Events,
+)
+
+
+def world_here(*, inline: bool = True) -> World:
+    """Return the default world: the simulated one in a scenario, otherwise the live one.
+
+    Without *inline* no idle actor handles asks on the sender's stack.
+    """
+    running = asyncio._get_running_loop()  # noqa: SLF001 - None is no error here
+    simulated: World | None = getattr(running, "effactor_world", None)
+    if simulated is not None:
+        return simulated
+    # The one place where the runtime names a world: users write ActorSystem("bank")
+    # and mean the live one.
+    from effactor_interpreters.live.world import LiveWorld
+
+    return LiveWorld(inline=inline)
+
+
+def attach_standard_parts(
+    system: System,
+    *,
+    dispatchers: Mapping[str, int | Executor | Hosts] | None = None,
+    broker: Broker | None = None,
+    store: str | PathLike[str] | None = None,
+    renames: Mapping[str, type[Any]] | None = None,
+    codec: Codec | None = None,
+) -> None:
+    """Attach the parts that every system has. The arguments are those of `ActorSystem`."""
+    parts = system.parts
+    parts.attach(Encoding(codec, renames))
+    parts.attach(Stores(system.world, store))
+    parts.attach(PersistentActors())
+    topics = parts.attach(Topics(system, broker))
+    parts.attach(Dispatchers(dispatchers))
+    parts.attach(Activations(system, topics.proxy))
