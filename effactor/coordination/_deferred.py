@@ -27,7 +27,7 @@ class DeferredRules(Generic[W]):
 
     Attributes:
         outcome: How it was completed; None before.
-        waiting: Who waits for that.
+        waiting: The programs that wait for the outcome.
     """
 
     __slots__ = ("outcome", "waiting")
@@ -44,11 +44,11 @@ class DeferredRules(Generic[W]):
         return True
 
     def lines(self) -> tuple[OrderedDict[W, Any], ...]:
-        """List the lines of those who wait."""
+        """List its waiting lines."""
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, Any]]:
-        """Take out who can be served now."""
+        """Remove the waiters that can be served now, and yield each with the outcome."""
         while self.outcome is not None and self.waiting:
             waiter, _ = self.waiting.popitem(last=False)
             yield waiter, self.outcome

@@ -13,7 +13,7 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 
-W = TypeVar("W")
+W = TypeVar("W")  # what an interpreter puts into a waiting line
 
 
 class CoordinationHandle:

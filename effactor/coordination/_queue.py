@@ -21,7 +21,7 @@ from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Always, Composite, Map, Program
+from effactor.programs._program import Always, AnyProgram, Composite, Map, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
@@ -31,13 +31,13 @@ class QueueEntry(NamedTuple):
 
     Attributes:
         priority: Smaller is taken earlier; always 0 in a queue without priorities.
-        serial: Its number among all that were ever put; it keeps its place by it.
+        serial: Its number among all that were ever put; it orders equal priorities.
         item: The item.
     """
 
     priority: float
     serial: int
-    item: Any
+    item: object
 
 
 class QueueRules(Generic[W]):
@@ -48,10 +48,10 @@ class QueueRules(Generic[W]):
         getters: Who waits for an item.
         putters: Who waits for room, each with its item and its priority.
         joiners: Who waits until every job is finished.
-        in_hand: How many items were taken and are not finished.
+        in_progress: How many items were taken and are not finished.
     """
 
-    __slots__ = ("_capacity", "_serial", "getters", "in_hand", "items", "joiners", "putters")
+    __slots__ = ("_capacity", "_serial", "getters", "in_progress", "items", "joiners", "putters")
 
     def __init__(self, capacity: int | None, *, by_priority: bool) -> None:
         """Begin empty; a *capacity* of None is no limit."""
@@ -61,7 +61,7 @@ class QueueRules(Generic[W]):
         self.getters: OrderedDict[W, None] = OrderedDict()
         self.putters: OrderedDict[W, tuple[Any, float]] = OrderedDict()
         self.joiners: OrderedDict[W, None] = OrderedDict()
-        self.in_hand: int = 0
+        self.in_progress: int = 0
 
     @property
     def has_room(self) -> bool:
@@ -71,9 +71,9 @@ class QueueRules(Generic[W]):
     @property
     def is_finished(self) -> bool:
         """Whether every item that was put is finished."""
-        return not self.items and not self.in_hand
+        return not self.items and not self.in_progress
 
-    def put(self, item: Any, priority: float) -> QueueEntry:
+    def put(self, item: object, priority: float) -> QueueEntry:
         """Put an item in; there must be room."""
         self._serial += 1
         entry = QueueEntry(priority, self._serial, item)
@@ -85,22 +85,22 @@ class QueueRules(Generic[W]):
 
     def take(self) -> QueueEntry:
         """Take the next item; there must be one."""
-        self.in_hand += 1
+        self.in_progress += 1
         return heappop(self.items) if isinstance(self.items, list) else self.items.popleft()
 
     def done(self) -> bool:
-        """Count one item in hand as finished."""
-        if not self.in_hand:
+        """Count one item that was taken as finished. Return False if there is none."""
+        if not self.in_progress:
             return False
-        self.in_hand -= 1
+        self.in_progress -= 1
         return True
 
     def give_back(self, entry: QueueEntry) -> None:
-        """Return an item to its place, because its receiver was interrupted.
+        """Return an item to its position, because its receiver was interrupted.
 
         The queue may hold more than its capacity for a while.
         """
-        self.in_hand -= 1
+        self.in_progress -= 1
         if isinstance(self.items, list):
             heappush(self.items, entry)
         else:
@@ -122,7 +122,7 @@ class QueueRules(Generic[W]):
         return True
 
     def lines(self) -> tuple[OrderedDict[W, Any], ...]:
-        """List the lines of those who wait."""
+        """List its waiting lines."""
         return self.getters, self.putters, self.joiners
 
     def settle(self) -> Iterator[tuple[W, QueueEntry | None]]:
@@ -206,7 +206,7 @@ class Queue(CoordinationHandle, Generic[A]):
         """
         if isinstance(priority, bool) or not isinstance(priority, int | float):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(f"put: priority must be a number, got {quoted(priority)}")
-        if priority != priority:  # noqa: PLR0124 - NaN, which has no place in an order
+        if priority != priority:  # noqa: PLR0124 - NaN cannot be ordered
             raise ValueError("put: priority must not be nan")
         if priority and self.order != "priority":
             raise ValueError(
@@ -277,8 +277,8 @@ class Queue(CoordinationHandle, Generic[A]):
     def __repr__(self) -> str:
         order = None if self.order == "fifo" else self.order
         given = {"capacity": self.capacity, "order": order, "name": self.name}
-        inside = (f"{key}={value!r}" for key, value in given.items() if value is not None)
-        return f"Queue({', '.join(inside)})"
+        arguments = (f"{key}={value!r}" for key, value in given.items() if value is not None)
+        return f"Queue({', '.join(arguments)})"
 
 
 @structure.slotted
@@ -344,10 +344,10 @@ class QueueProcess(Composite[A_co, E_co, F_co]):
     """Take one item of *queue* and run *function*'s program for it."""
 
     queue: Queue[Any]
-    function: Callable[[Any], Program[Any, Any, Any]]
+    function: Callable[[Any], AnyProgram]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
-        """Get, work, done."""
+        """Take the item, run its program, and always mark the item as finished."""
         done = Always(QueueDone(self.queue))
         return Bracket(QueueGet(self.queue), self.function, done, interruptible=True)

@@ -16,7 +16,7 @@ from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Always, Composite, Program
+from effactor.programs._program import Always, AnyProgram, Composite, Program
 from effactor.programs._resources import Bracket
 from effactor.programs._typevars import A, A_co, E, E_co, F, F_co
 
@@ -56,11 +56,11 @@ class SemaphoreRules(Generic[W]):
         self.available += permits
 
     def lines(self) -> tuple[OrderedDict[W, int], ...]:
-        """List the lines of those who wait."""
+        """List its waiting lines."""
         return (self.waiting,)
 
     def settle(self) -> Iterator[tuple[W, int]]:
-        """Lend to those who can be served now."""
+        """Give permits to the first waiters while there are enough. Yield each with its count."""
         while self.waiting and next(iter(self.waiting.values())) <= self.available:
             waiter, permits = self.waiting.popitem(last=False)
             self.available -= permits
@@ -166,7 +166,7 @@ class WithPermits(Composite[A_co, E_co, F_co]):
 
     semaphore: Semaphore
     permits: int
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
@@ -176,7 +176,7 @@ class WithPermits(Composite[A_co, E_co, F_co]):
         return Bracket(acquire, Always(self.source), Always(release), interruptible=True)
 
 
-# Not for users by themselves: only a bracket makes sure that a release follows.
+# Users get no separate acquire and release: only a bracket makes sure that the release follows.
 
 
 @structure.slotted

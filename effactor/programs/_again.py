@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, final
 
 import effactor.programs._structure as structure
 from effactor._lazy import lazy_module
-from effactor.programs._program import FlatMap, Program, Pure
+from effactor.programs._program import AnyProgram, FlatMap, Program, Pure
 
 if TYPE_CHECKING:
     import uuid
@@ -20,11 +20,11 @@ else:
 class Again:
     """Continue-as-new: the result of a run that continues with another program and no history.
 
-    Return it from a program that would otherwise loop for ever, so that its journal stays short.
-    The finalisers of the program run, and its forks end. Then the run goes on with *program*, under
-    the same id. Signals that were not received still wait.
+    Return it from a program that would otherwise loop forever, so that its journal stays short.
+    The finalizers of the program run, and its forks end. Then the run continues with *program*,
+    under the same id. Signals that were not received still wait.
 
-    `run_free`, the simulator and `dry_run` go on in the same way. Only the result of a whole run
+    `run_free`, the simulator and `dry_run` continue in the same way. Only the result of a whole run
     counts: to a program that calls this one, an `Again` is an ordinary value.
 
     Attributes:
@@ -41,9 +41,15 @@ class Again:
 class Round(Program[Any, Any, Any]):
     """Run *source* as a whole run: its forks and resources end with it, but its actors do not."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
-def in_rounds(program: Program[Any, Any, Any]) -> Program[Any, Any]:
+def in_rounds(program: AnyProgram) -> Program[Any, Any]:
     """Run a program, and then that of each `Again`, in constant memory."""
-    return FlatMap(Round(program), lambda r: in_rounds(r.program) if type(r) is Again else Pure(r))
+    return FlatMap(Round(program), _after_round)
+
+
+def _after_round(result: object) -> Program[Any, Any]:
+    if type(result) is Again:
+        return in_rounds(result.program)
+    return Pure(result)

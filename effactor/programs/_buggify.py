@@ -16,20 +16,20 @@ else:
 
 
 decides: ContextVar[Callable[[str], bool] | None] = ContextVar("effactor_buggify", default=None)
-"""Who decides; an interpreter that can, sets it."""
+"""The function that decides for each site. Only the simulator sets it."""
 
 
 def buggify(site: str) -> bool:
-    """Return whether the simulator wants rare but valid behaviour at this place.
+    """Return whether the simulator wants rare but valid behavior at this site.
 
     Call it in handlers and programs to test rare cases, such as an empty cache or a batch of one
     item. It returns False, except in simulations with `Faults(buggify=...)`.
 
     Args:
-        site: A fixed name for the place, such as `"the cache is cold"`.
+        site: A fixed name for the site, such as `"the cache is cold"`.
 
     Returns:
-        True for the rare behaviour.
+        True for the rare behavior.
 
     Raises:
         TypeError: If *site* is not a string, or empty.

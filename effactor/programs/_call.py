@@ -45,20 +45,27 @@ class Call(Operation[R_co]):
 
     @override
     def describe(self) -> str:
-        inside = [quoted(value) for value in self.args]
-        inside += [f"{key}={quoted(value)}" for key, value in self.kwargs.items()]
-        return f"call {structure.function_name(self.function)}({', '.join(inside)})"
+        arguments = [quoted(value) for value in self.args]
+        arguments += [f"{key}={quoted(value)}" for key, value in self.kwargs.items()]
+        return f"call {structure.function_name(self.function)}({', '.join(arguments)})"
 
 
-def answer_keys(function: Any) -> list[Any]:
-    """List what an answer for a function of `free_call` may be given for, the nearest first."""
+def answer_keys(function: Any) -> list[object]:
+    """List the keys under which a test may give an answer for a function, the most specific first.
+
+    A `partial` also matches its function, a callable object the `__call__` of its class, and a
+    bound method the method of its class and of each base class.
+    """
+    if function.__class__ is partial:
+        return [function, *answer_keys(function.func)]
     if not hasattr(function, "__self__"):
-        kind: Any = function.__class__
-        return [function, *(answer_keys(function.func) if kind is partial else [kind.__call__])]
-    owner, name = function.__self__, getattr(function, "__name__", "")
-    classes = (owner if isinstance(owner, type) else owner.__class__).__mro__
-    inherited = [getattr(cls, name) for cls in classes if hasattr(cls, name)]
-    return [function, getattr(function, "__func__", function), *inherited]
+        return [function, function.__class__.__call__]
+    owner = function.__self__
+    owner_class = owner if isinstance(owner, type) else owner.__class__
+    name = getattr(function, "__name__", "")
+    methods = [getattr(cls, name) for cls in owner_class.__mro__ if hasattr(cls, name)]
+    unbound = getattr(function, "__func__", function)
+    return [function, unbound, *methods]
 
 
 @overload

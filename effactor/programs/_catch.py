@@ -48,13 +48,13 @@ class Catching(Generic[E]):
     classes: tuple[type[E], ...]
 
     def __call__(self, handler: Callable[[E], Program[B, E2, F2]]) -> Recovering[E, B, E2, F2]:
-        """Name the recovery."""
+        """Take the handler, and return the function that takes the program."""
         structure.a_function("catch", "handler", handler, "a program")
         return Recovering(self.classes, handler)
 
 
-# One parameter a class: mypy would join the classes of `*errors` to a common base. Both checkers
-# drop the type variable of a class that is left out from the union.
+# Each class has its own parameter: mypy would join the classes of `*errors` to a common base. Both
+# checkers drop the type variable of a class that is left out from the union.
 # pyright: reportInvalidTypeVarUse=false
 @overload
 def catch(

@@ -40,14 +40,14 @@ def from_result(result: Result[A, E]) -> Program[A, E]:
     Returns:
         A program that returns the result, or fails with the failure.
     """
-    return _program("from_result: result must be", result)
+    return _to_program("from_result: result must be", result)
 
 
 @overload
 def from_maybe(maybe: Maybe[A]) -> Program[A, None]: ...
 @overload
 def from_maybe(maybe: Maybe[A], error: E) -> Program[A, E]: ...
-def from_maybe(maybe: Maybe[A], error: Any = None) -> Program[A, Any]:
+def from_maybe(maybe: Maybe[A], error: object = None) -> Program[A, Any]:
     """Convert a `Maybe` of `returns` to a program.
 
     `Nothing` becomes the failure *error*, by default None.
@@ -83,7 +83,7 @@ def from_io_result(io_result: returns_io.IOResult[A, E]) -> Program[A, E]:
 
     expected = "an IOSuccess or IOFailure of returns"
     check_type("from_io_result", "io_result", io_result, IOResult, expected)
-    # "Unsafe" takes off the mark; the I/O was performed when the container was made.
+    # This only unwraps the `IO`. The I/O was performed when the container was made.
     return from_result(unsafe_perform_io(IO.from_ioresult(io_result)))
 
 
@@ -93,12 +93,13 @@ class ResultOf(structure.FunctionValue):
 
     function: Callable[[Any], Result[Any, Any]]
 
-    def __call__(self, answer: Any) -> Program[Any, Any]:
+    def __call__(self, answer: object) -> Program[Any, Any]:
         """Return the program for this answer."""
-        return _program("bind_result: function must return", self.function(answer))
+        return _to_program("bind_result: function must return", self.function(answer))
 
 
-def _program(demand: str, result: Result[A, E]) -> Program[A, E]:
+def _to_program(demand: str, result: Result[A, E]) -> Program[A, E]:
+    """Convert a result; *demand* begins the error for anything else."""
     if isinstance(result, Success):
         return Pure(result.unwrap())
     if isinstance(result, Failure):

@@ -45,22 +45,23 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
     generator_function: Callable[..., Any] = function
     if not inspect.isgeneratorfunction(generator_function):
         name = getattr(function, "__qualname__", None) or quoted(function)
-        kind = (
-            'a coroutine function: replace "async def" by "def" and "await" by "yield from"'
-            if inspect.iscoroutinefunction(generator_function)
-            else 'not a generator function: it needs at least one "yield from"'
+        if inspect.iscoroutinefunction(generator_function):
+            raise TypeError(
+                f'@program: {name} is a coroutine function: replace "async def" by "def" and '
+                '"await" by "yield from"'
+            )
+        raise TypeError(
+            f'@program: {name} is not a generator function: it needs at least one "yield from"'
         )
-        raise TypeError(f"@program: {name} is {kind}")
     body = _BlockFunction(generator_function)
 
     @functools.wraps(function)
-    def make(*args: P.args, **kwargs: P.kwargs) -> Program[A, E, F]:
+    def make_block(*args: P.args, **kwargs: P.kwargs) -> Program[A, E, F]:
         return Block(body, args, kwargs)
 
-    # For `_find`: the decorated name leads back to its body.
-    made: Any = make
-    made.__effactor_program__ = body
-    return make
+    # Pickle and `Durable` know only the decorated function, and find its body by this attribute.
+    vars(make_block)["__effactor_program__"] = body
+    return make_block
 
 
 class _BlockFunction:
@@ -72,13 +73,14 @@ class _BlockFunction:
         self.function = function
         self.__qualname__ = function.__qualname__
 
-    def __call__(self, *args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
+    def __call__(self, *args: object, **kwargs: object) -> Generator[Any, Any, Any]:
         return self.function(*args, **kwargs)
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:
-        module, qualname = self.function.__module__, self.function.__qualname__
-        if _find(sys.modules[module], qualname) is not self:
+        module = self.function.__module__
+        qualname = self.function.__qualname__
+        if _find_body(sys.modules[module], qualname) is not self:
             raise TypeError(
                 f"cannot pickle the program {qualname}: it is not importable as "
                 f"{module}.{qualname}; define it at module level"
@@ -86,13 +88,13 @@ class _BlockFunction:
         return _load, (module, qualname)
 
 
-def _find(module: ModuleType, qualname: str) -> object:
-    found: Any = module
+def _find_body(module: ModuleType, qualname: str) -> object:
+    definition: object = module
     for part in qualname.split("."):
-        found = getattr(found, part, None)
-    return getattr(found, "__effactor_program__", None)
+        definition = getattr(definition, part, None)
+    return getattr(definition, "__effactor_program__", None)
 
 
 def _load(module: str, qualname: str) -> _BlockFunction:
     __import__(module)
-    return cast("_BlockFunction", _find(sys.modules[module], qualname))
+    return cast("_BlockFunction", _find_body(sys.modules[module], qualname))

@@ -101,7 +101,8 @@ Table = tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 class PartialHandler(structure.FunctionValue):
     """A handler function that handles only some effects of its class.
 
-    So one `handle` may have several of them, which are combined.
+    So one `handle` may have several of them for the same class, as with several `provide`. They
+    are combined into one.
     """
 
     __slots__ = ()
@@ -110,8 +111,8 @@ class PartialHandler(structure.FunctionValue):
         """Return the result of the effect."""
         raise NotImplementedError
 
-    def joined(self, other: Any) -> PartialHandler:
-        """Combine two functions."""
+    def combined_with(self, other: Any) -> PartialHandler:
+        """Return one function that tries this one first, and then *other*."""
         raise NotImplementedError
 
 
@@ -195,18 +196,19 @@ def _check_function(where: str, effect: type[Any], function: Any) -> None:
         raise TypeError(
             f"{where}: function must take a {name} and return its result, got {quoted(function)}"
         )
-    called = function if inspect.isroutine(function) else getattr(function, "__call__", None)  # noqa: B004 - its kind is asked for, not whether it is there
+    # A callable object is asynchronous if its method `__call__` is.
+    called = function if inspect.isroutine(function) else function.__call__
     if inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(called):
-        own = structure.function_name(function)
+        function_name = structure.function_name(function)
         raise TypeError(
             f"{where}: the function for {name} must be a plain function, got a coroutine "
-            f"function: write lambda effect: free_call({own}, effect)"
+            f"function: write lambda effect: free_call({function_name}, effect)"
         )
     if issubclass(effect, Operation) and inspect.isgeneratorfunction(function):
-        own = structure.function_name(function)
+        function_name = structure.function_name(function)
         raise TypeError(
             f"{where}: the function for {name} must return a result or a Program, got the "
-            f"generator function {own}: decorate it with @program"
+            f"generator function {function_name}: decorate it with @program"
         )
 
 
@@ -215,11 +217,13 @@ def is_effect_class(value: object) -> TypeIs[type[Effect[Any] | Operation[Any, A
     return isinstance(value, type) and issubclass(value, (Effect, Operation))
 
 
-def effect_class(where: str, effect: Any) -> type[Any]:
+def effect_class(where: str, effect: object) -> type[Any]:
     """Return *effect* if it is a class of effects."""
     if not is_effect_class(effect):
-        hint = " (use a class, such as Ask for free_ask)" if inspect.isfunction(effect) else ""
-        if isinstance(effect, Effect | Operation):
+        hint = ""
+        if inspect.isfunction(effect):
+            hint = " (use a class, such as Ask for free_ask)"
+        elif isinstance(effect, Effect | Operation):
             hint = " (use its class)"
         raise TypeError(
             f"{where}: effect must be a subclass of Effect or Operation, got {quoted(effect)}{hint}"
@@ -335,8 +339,10 @@ def handle(*entries: Any) -> Any:
         TypeError: If an entry has a wrong type, or an earlier entry handles all its effects.
     """
     if len(entries) == 1 and not (_is_handling(entries[0]) or _is_unfinished(entries[0])):
-        one: HandlerBuilder[Any, Any] = HandlerBuilder("handle", effect_class("handle", entries[0]))
-        return one
+        builder: HandlerBuilder[Any, Any] = HandlerBuilder(
+            "handle", effect_class("handle", entries[0])
+        )
+        return builder
     if not entries:
         raise TypeError(
             "handle: expected at least one effect, as in handle(Sql)(function)(program) or "
@@ -344,8 +350,8 @@ def handle(*entries: Any) -> Any:
         )
     table: dict[type[Any], Callable[[Any], Any]] = {}
     for number, entry in enumerate(entries, start=1):
-        for effect, function in _entry(number, entry).table:
-            table[effect] = _function_beside(table, effect, function)
+        for effect, function in _checked_entry(number, entry).table:
+            table[effect] = _function_to_store(table, effect, function)
     level: Handling[Any, Any, Any] = Handling(tuple(table.items()))
     return level
 
@@ -360,8 +366,8 @@ def _is_unfinished(value: object) -> TypeIs[HandlerBuilder[Any, Any]]:
     return isinstance(value, HandlerBuilder)
 
 
-def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
-    """Return an entry of `handle` that is a handler."""
+def _checked_entry(number: int, entry: object) -> Handling[Any, Any, Any]:
+    """Return an entry of `handle` if it is a handler; else raise `TypeError`."""
     if _is_handling(entry):
         return entry
     what = f"handle: entry {number}"
@@ -369,28 +375,28 @@ def _entry(number: int, entry: Any) -> Handling[Any, Any, Any]:
         name = entry.effect.__name__
         raise TypeError(f"{what}, for {name}, has no function: write on({name})(function)")
     if is_effect_class(entry):
-        way = f"with several entries write handle(on({entry.__name__})(function), ...)(program)"
-        raise TypeError(f"{what} is the class {entry.__name__}: {way}")
+        way_out = f"with several entries write handle(on({entry.__name__})(function), ...)(program)"
+        raise TypeError(f"{what} is the class {entry.__name__}: {way_out}")
     if structure.is_program(entry):
-        way = "write handle(on(Sql)(function), ...)(program)"
-        raise TypeError(f"{what} is a program, but expected a handler: {way}")
+        way_out = "write handle(on(Sql)(function), ...)(program)"
+        raise TypeError(f"{what} is a program, but expected a handler: {way_out}")
     raise TypeError(f"{what} must be on(Effect)(function), got {quoted(entry)}")
 
 
-def _function_beside(
+def _function_to_store(
     table: dict[type[Any], Callable[[Any], Any]], effect: type[Any], function: Callable[[Any], Any]
 ) -> Callable[[Any], Any]:
-    """Return the function for *effect* in a level that has *table* already."""
-    for known, other in table.items():
-        if not issubclass(effect, known):
+    """Return the function to store for *effect* in *table*; raise if an earlier one hides it."""
+    for earlier_effect, earlier in table.items():
+        if not issubclass(effect, earlier_effect):
             continue
-        if isinstance(other, PartialHandler) and type(other) is type(function):
-            return other.joined(function)
+        if isinstance(earlier, PartialHandler) and type(earlier) is type(function):
+            return earlier.combined_with(function)
         name = effect.__name__
-        if effect is known:
+        if effect is earlier_effect:
             raise TypeError(f"handle: {name} has two handlers; remove one, or nest two handle(...)")
         raise TypeError(
-            f"handle: on({name}) would never be called, because on({known.__name__}) before it "
-            f"handles all {name} effects: put on({name}) first"
+            f"handle: on({name}) would never be called, because on({earlier_effect.__name__}) "
+            f"before it handles all {name} effects: put on({name}) first"
         )
     return function

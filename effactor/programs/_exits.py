@@ -54,7 +54,7 @@ class Died:
 
 @dataclass(frozen=True, slots=True)
 class Interrupted:
-    """The program was interrupted. Its finalisers have run."""
+    """The program was interrupted. Its finalizers have run."""
 
 
 class Cancellation(BaseException, metaclass=ABCMeta):

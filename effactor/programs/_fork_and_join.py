@@ -12,7 +12,7 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Program
+from effactor.programs._program import AnyProgram, Program
 from effactor.programs._typevars import A_co, E_co, F_co
 
 
@@ -25,10 +25,8 @@ class Fiber(Generic[A_co, E_co]):
         name: A description of the program that the fork runs.
     """
 
-    # Only interpreters know where it runs: *binding* is what they need for that.
-
     name: str
-    binding: Any
+    binding: Any  # the interpreter's own object for the fork
 
     def join(self) -> Program[A_co, E_co]:
         """Wait for the fork and return its result.
@@ -48,7 +46,7 @@ class Fiber(Generic[A_co, E_co]):
         return WaitFiber(self)
 
     def interrupt(self) -> Program[Exit[A_co, E_co]]:
-        """Interrupt the fork and wait until its finalisers have run.
+        """Interrupt the fork and wait until its finalizers have run.
 
         Returns:
             A program that returns the `Exit`. It is `Interrupted`, unless the fork had already
@@ -71,7 +69,7 @@ class Fiber(Generic[A_co, E_co]):
 class Fork(Program[A_co, E_co, F_co]):
     """Start *source* in the background and return its `Fiber`."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
 @structure.slotted

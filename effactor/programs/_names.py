@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 from uuid import UUID
 
 from effactor._quoting import error_text, one_line, quoted
@@ -15,14 +15,15 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import Block, Named
 from effactor.programs._structure import in_words
 
-_DEPTH: Final = 100  # names are made often, and a program may be thousands of nodes deep
+# The search for a name is limited, because it runs often, and a program may be very deep.
+_MAX_DEPTH: Final = 100
 
 
-def name_of(program: Any) -> str:
+def name_of(program: object) -> str:
     """Return the name of a program: from `named` or its do-block, else its innermost operation."""
-    for _ in range(_DEPTH):
+    for _ in range(_MAX_DEPTH):
         if isinstance(program, Named):
-            return program.name.replace("/", "|")
+            return program.name.replace("/", "|")  # the name becomes a segment of a path
         if isinstance(program, Block):
             return program.function.__qualname__.rpartition(".")[2]
         source = getattr(program, "source", None)
@@ -45,14 +46,16 @@ def shown(value: object, width: int = 120) -> str:
     return quoted(value, width)
 
 
-_WIDTH: Final = 60  # of a callable object's repr
+_REPR_WIDTH: Final = 60  # of a callable object's repr
 
 
-def name_of_function(function: Any) -> str:
+def name_of_function(function: object) -> str:
     """Return the name of a function, with its class; `lambda`; or the repr of a callable object."""
     while isinstance(function, functools.partial):
         function = function.func
     name = getattr(function, "__qualname__", None)
     if not isinstance(name, str):
-        return shown(function, _WIDTH)
-    return "lambda" if name.endswith("<lambda>") else name.rpartition("<locals>.")[2]
+        return shown(function, _REPR_WIDTH)
+    if name.endswith("<lambda>"):
+        return "lambda"
+    return name.rpartition("<locals>.")[2]

@@ -43,23 +43,24 @@ class Operation(Program[R_co, E_co]):
         Returns:
             Text such as `ask /inventory Look('tea')`.
         """
-        cls: Any = type(self)  # to mypy a class is not hashable
-        return structure.render(self) if structure.fields(self) else structure.in_words(cls)
+        if structure.fields(self):
+            return structure.render(self)
+        return structure.in_words(type(self))
 
 
 class InternalOperation(Operation[R_co, E_co]):
     """A step of forks, scopes, streams or coordination. Handlers do not get it.
 
-    It must run where it stands: a wait between `acquire` and its bracket would lose the permit.
+    A handler could add a wait around it. If an interrupt came during a wait between an `acquire`
+    and its bracket, the permit would never be released.
     """
 
     __slots__ = ()
 
 
-def a_ref(where: str, ref: Any, argument: str = "ref", *, wanted: str = "an ActorRef") -> None:
+def a_ref(where: str, ref: object, argument: str = "ref", *, wanted: str = "an ActorRef") -> None:
     """Check that *ref* is an `ActorRef`."""
-    # Duck-typed: importing ActorRef here would be a circle, and every operation
-    # passes this way.
+    # It looks for an attribute, because the module of `ActorRef` imports this one.
     if not hasattr(ref, "incarnation"):
         hint = ""
         if isinstance(ref, str):
@@ -72,13 +73,13 @@ def a_ref(where: str, ref: Any, argument: str = "ref", *, wanted: str = "an Acto
 
 
 def is_callable(target: object) -> bool:
-    """Do the same as `callable`, which would make type checkers forget what it is."""
+    """Do the same as `callable`, without narrowing the type of *target* for type checkers."""
     return callable(target)
 
 
 def check_options(where: str, options: object) -> None:
     """Check the options of a message, which are not None."""
-    # Duck-typed, as `a_ref` is.
+    # It looks for an attribute, for the same reason as `a_ref`.
     if not hasattr(options, "correlation_id") or isinstance(options, type):
         raise TypeError(f"{where}: options must be SendOptions(...), got {quoted(options)}")
 
@@ -97,7 +98,7 @@ def check_spawn(
     where: str, actor: object, name: object, argument: str = "actor", named: str = "name"
 ) -> None:
     """Check the arguments of `spawn`."""
-    # Of a class it is certain already; the other look-up costs as much as the spawn.
+    # A class is tested first, because the look-up of an attribute costs as much as a spawn.
     if not isinstance(actor, type) and hasattr(type(actor), "on_receive"):
         raise TypeError(
             f"{where}: {argument} must be an actor class or factory, got the "

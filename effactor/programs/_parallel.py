@@ -18,7 +18,7 @@ from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Program
+from effactor.programs._program import AnyProgram, Program
 from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 Mode = Literal["fail_fast", "collect"]
@@ -43,14 +43,14 @@ class Quorum(Generic[A_co, E_co]):
 class Zip(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the tuple of their results."""
 
-    programs: tuple[Program[Any, Any, Any], ...]
+    programs: tuple[AnyProgram, ...]
 
 
 @structure.slotted
 class Gather(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently, at most *concurrency* at a time, and return a list."""
 
-    programs: tuple[Program[Any, Any, Any], ...]
+    programs: tuple[AnyProgram, ...]
     concurrency: int | None
     mode: Mode
 
@@ -60,7 +60,7 @@ class Traverse(Program[A_co, E_co, F_co]):
     """Run the program that *function* returns for each item, and return a list."""
 
     items: tuple[Any, ...]
-    function: Callable[[Any], Program[Any, Any, Any]]
+    function: Callable[[Any], AnyProgram]
     concurrency: int | None
     mode: Mode
 
@@ -69,14 +69,14 @@ class Traverse(Program[A_co, E_co, F_co]):
 class Race(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the first result or failure."""
 
-    programs: tuple[Program[Any, Any, Any], ...]
+    programs: tuple[AnyProgram, ...]
 
 
 @structure.slotted
 class FirstSuccess(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently and return the first successful result."""
 
-    programs: tuple[Program[Any, Any, Any], ...]
+    programs: tuple[AnyProgram, ...]
 
 
 @structure.slotted
@@ -84,7 +84,7 @@ class AtLeast(Program[A_co, E_co, F_co]):
     """Run *programs* concurrently until *needed* of them have succeeded."""
 
     needed: int
-    programs: tuple[Program[Any, Any, Any], ...]
+    programs: tuple[AnyProgram, ...]
 
 
 @final
@@ -161,11 +161,11 @@ def gather(
     Raises:
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
-    made = collected("gather", "programs", programs)
-    structure.all_programs("gather", "programs", made)
+    branches = collected("gather", "programs", programs)
+    structure.all_programs("gather", "programs", branches)
     check_concurrency("gather", concurrency)
     check_choice("gather", "mode", mode, _MODES)
-    return Gather(made, concurrency, mode)
+    return Gather(branches, concurrency, mode)
 
 
 @overload
@@ -205,11 +205,11 @@ def traverse(
     Raises:
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
-    made = collected("traverse", "items", items)
+    all_items = collected("traverse", "items", items)
     structure.a_function("traverse", "function", function, "a program for an item")
     check_concurrency("traverse", concurrency)
     check_choice("traverse", "mode", mode, _MODES)
-    return Traverse(made, function, concurrency, mode)
+    return Traverse(all_items, function, concurrency, mode)
 
 
 def never() -> Program[Never]:

@@ -46,7 +46,7 @@ def free_patched(name: str) -> Program[bool]:
         name: The name of the change. Use a new one for each change.
 
     Returns:
-        A program that returns False in a durable run that passed this place before the change was
+        A program that returns False in a durable run that passed this point before the change was
         deployed. In all other runs, and in all other interpreters, it returns True.
     """
     check_type("free_patched", "name", name, str, "a string")

@@ -14,7 +14,7 @@ Do not assign to the fields of a node; `_structure` has their design.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, Generic, Never, final, overload
+from typing import TYPE_CHECKING, Any, Generic, Never, TypeAlias, final, overload
 
 from returns.result import Result
 from typing_extensions import TypeVar, override
@@ -47,7 +47,7 @@ class Step(Generic[E_co, F_co]):
     __slots__ = ()
 
     def __step__(self) -> tuple[E_co, F_co]:
-        """Carry the parameters for the type checker."""
+        """Carry the types for type checkers. It is never called."""
         raise NotImplementedError
 
 
@@ -234,7 +234,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return ExitOf(self)
 
-    # One parameter a class: mypy would join the classes of `*defects` to a common base.
+    # Each class has its own parameter: mypy would join the classes of `*defects` to a common base.
     # Both checkers drop the type variable of a class that is left out from the union.
     @overload
     def refine(
@@ -264,7 +264,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             finalizer: Runs after success, failure, defect and interrupt. It cannot be interrupted.
 
         Returns:
-            A program with the same result, which ends after the finaliser.
+            A program with the same result, which ends after the finalizer.
         """
         return Ensure(self, structure.a_program("ensure", "finalizer", finalizer))
 
@@ -272,7 +272,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """Run *finalizer* only if this program is interrupted.
 
         Args:
-            finalizer: Runs once, before outer finalisers. It cannot be interrupted.
+            finalizer: Runs once, before outer finalizers. It cannot be interrupted.
 
         Returns:
             A program with the same result.
@@ -296,7 +296,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program with the same result. After *seconds* it interrupts this program, waits until
-            its finalisers have run, and fails with `Timeout`.
+            its finalizers have run, and fails with `Timeout`.
 
         Raises:
             ValueError: If it is negative or not finite.
@@ -308,7 +308,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         It works like `timeout`, and also passes the time limit on: asks in forks, and asks of the
         actors that handle this program's asks, fail with `AskTimeout` after the limit. The limit
-        does not apply to acquisitions, finalisers and uninterruptible programs. For nested
+        does not apply to acquisitions, finalizers and uninterruptible programs. For nested
         deadlines, the earliest applies.
 
         Args:
@@ -398,7 +398,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             name: A non-empty string.
 
         Returns:
-            A program with the same behaviour.
+            A program with the same behavior.
 
         Raises:
             ValueError: If it is empty.
@@ -408,8 +408,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             raise ValueError("named: name must not be empty")
         return Named(self, name)
 
-    # `Any` where nothing is known, not `Never`: else `Fold.collect` and the like find no
-    # type for the program they begin with.
+    # The unknown parameters are `Any` and not `Never`. Otherwise type checkers find no type for the
+    # initial program of `Fold.collect` and the like.
     @override
     @classmethod
     def from_value(cls, inner_value: A) -> Program[A, Any, Any]:
@@ -469,7 +469,10 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         return self
 
 
-structure.node_base(Program)
+structure.register_program_class(Program)
+
+AnyProgram: TypeAlias = Program[Any, Any, Any]
+"""A program inside of a node or an interpreter, where the types between its steps are erased."""
 
 
 @final
@@ -501,7 +504,7 @@ class FlatMap(Program[A_co, E_co, F_co]):
 class Map(Program[A_co, E_co, F_co]):
     """Run *source* and apply *function* to its result."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     function: Callable[[Any], Any]
 
 
@@ -509,38 +512,38 @@ class Map(Program[A_co, E_co, F_co]):
 class Lash(Program[A_co, E_co, F_co]):
     """Run *source*. If it fails, run the program that *function* returns for the failure."""
 
-    source: Program[Any, Any, Any]
-    function: Callable[[Any], Program[Any, Any, Any]]
+    source: AnyProgram
+    function: Callable[[Any], AnyProgram]
 
 
 @structure.slotted
 class Catch(Program[A_co, E_co, F_co]):
     """Run *source*; recover with *function* from failures of the given *classes*."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     classes: tuple[type[Any], ...]
-    function: Callable[[Any], Program[Any, Any, Any]]
+    function: Callable[[Any], AnyProgram]
 
 
 @structure.slotted
 class Attempt(Program[A_co, E_co, F_co]):
     """Run *source* and return `Success` or `Failure`."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
 @structure.slotted
 class ExitOf(Program[A_co, E_co, F_co]):
     """Run *source* and return its `Exit`."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
 @structure.slotted
 class Refine(Program[A_co, E_co, F_co]):
     """Run *source*; its defects of the given *classes* are failures."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     classes: tuple[type[BaseException], ...]
 
 
@@ -548,7 +551,7 @@ class Refine(Program[A_co, E_co, F_co]):
 class Named(Program[A_co, E_co, F_co]):
     """Run *source* under a *name*."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     name: str
 
 
@@ -556,7 +559,7 @@ class Named(Program[A_co, E_co, F_co]):
 class Handle(Program[A_co, E_co, F_co]):
     """Run *source* with the effect handlers in *table*."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     table: tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 
 
@@ -594,9 +597,9 @@ class Block(Program[A_co, E_co, F_co]):
 class Always(structure.FunctionValue):
     """The function that returns *program* for any result."""
 
-    program: Program[Any, Any, Any]
+    program: AnyProgram
 
-    def __call__(self, _answer: object) -> Program[Any, Any, Any]:
+    def __call__(self, _answer: object) -> AnyProgram:
         """Return the program."""
         return self.program
 
@@ -605,9 +608,9 @@ class Always(structure.FunctionValue):
 class Tap(structure.FunctionValue):
     """The function that runs *function*'s program and keeps the result."""
 
-    function: Callable[[Any], Program[Any, Any, Any]]
+    function: Callable[[Any], AnyProgram]
 
-    def __call__(self, answer: Any) -> Program[Any, Any, Any]:
+    def __call__(self, answer: object) -> AnyProgram:
         """Return the program for this result."""
         return FlatMap(self.function(answer), Always(Pure(answer)))
 
@@ -618,7 +621,7 @@ class FailWith(structure.FunctionValue):
 
     function: Callable[[Any], Any]
 
-    def __call__(self, failure: Any) -> Program[Any, Any, Any]:
+    def __call__(self, failure: object) -> AnyProgram:
         """Return the new failure."""
         return Fail(self.function(failure))
 

@@ -1,6 +1,6 @@
-"""Resources: `bracket`, `acquire_release`, `scoped` and finalisers.
+"""Resources: `bracket`, `acquire_release`, `scoped` and finalizers.
 
-As in ZIO, finalisers run in reverse order of acquisition. Each runs exactly once, after success,
+As in ZIO, finalizers run in reverse order of acquisition. Each runs exactly once, after success,
 failure, defect and interrupt, and cannot be interrupted.
 """
 
@@ -13,7 +13,7 @@ from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import Composite, FlatMap, Program, Pure
+from effactor.programs._program import AnyProgram, Composite, FlatMap, Program, Pure
 from effactor.programs._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
 
 
@@ -21,23 +21,23 @@ from effactor.programs._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
 class Ensure(Program[A_co, E_co, F_co]):
     """Run *source*, then *finalizer*, however the source ended."""
 
-    source: Program[Any, Any, Any]
-    finalizer: Program[Any, Any, Any]
+    source: AnyProgram
+    finalizer: AnyProgram
 
 
 @structure.slotted
 class OnInterrupt(Program[A_co, E_co, F_co]):
     """Run *source*, and *finalizer* only if the source is interrupted."""
 
-    source: Program[Any, Any, Any]
-    finalizer: Program[Any, Any, Any]
+    source: AnyProgram
+    finalizer: AnyProgram
 
 
 @structure.slotted
 class Uninterruptible(Program[A_co, E_co, F_co]):
     """Run *source*. An interrupt takes effect only after its end."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
 @structure.slotted
@@ -48,9 +48,9 @@ class Bracket(Program[A_co, E_co, F_co]):
     returned, *release* always runs. This requires an *acquire* of one operation.
     """
 
-    acquire: Program[Any, Any, Any]
-    use: Callable[[Any], Program[Any, Any, Any]]
-    release: Callable[[Any], Program[Any, Any, Any]]
+    acquire: AnyProgram
+    use: Callable[[Any], AnyProgram]
+    release: Callable[[Any], AnyProgram]
     interruptible: bool = False
 
 
@@ -58,29 +58,29 @@ class Bracket(Program[A_co, E_co, F_co]):
 class Scoped(Program[A_co, E_co, F_co]):
     """Run *source* in a scope of its own."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
 
 
 @structure.slotted
 class AcquireRelease(Composite[A_co, E_co, F_co]):
     """Run *acquire*, and run *release* with its result when the scope ends."""
 
-    acquire: Program[Any, Any, Any]
-    release: Callable[[Any], Program[Any, Any, Any]]
+    acquire: AnyProgram
+    release: Callable[[Any], AnyProgram]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
-        """Register the release before an interrupt can come in between."""
+        """Acquire and register the release, without an interrupt between the two."""
         return Uninterruptible(FlatMap(self.acquire, Releasing(self.release)))
 
 
 @structure.slotted
 class Releasing(structure.FunctionValue):
-    """The function that leaves the release of its argument to the scope."""
+    """The function that registers the release of its argument as a finalizer of the scope."""
 
-    release: Callable[[Any], Program[Any, Any, Any]]
+    release: Callable[[Any], AnyProgram]
 
-    def __call__(self, resource: Any) -> Program[Any, Any, Any]:
+    def __call__(self, resource: object) -> AnyProgram:
         """Return the program for this resource."""
         return Finalize(resource, FlatMap(Pure(resource), self.release))
 
@@ -89,17 +89,17 @@ class Releasing(structure.FunctionValue):
 class Finalize(InternalOperation[A_co]):
     """Register *finalizer* to run when the scope ends, and return *value*."""
 
-    value: Any
-    finalizer: Program[Any, Any, Any]
+    value: object
+    finalizer: AnyProgram
 
     @override
     def describe(self) -> str:
-        return "register a finaliser with the scope"
+        return "register a finalizer with the scope"
 
 
-# Without the overloads that spell `Never` out, pyright infers Unknown for a union of
-# which no member is known to fail, or to perform an effect. The second and the third
-# overlap where nothing fails and nothing is performed; the first has taken that.
+# The first three overloads are for programs without failures or without effects. Otherwise pyright
+# infers Unknown for a union in which all members are `Never`. The second and the third overlap for
+# programs with neither, which the first overload matches.
 @overload
 def bracket(
     acquire: Program[A], use: Callable[[A], Program[B]], release: Callable[[A], Program[Any]]

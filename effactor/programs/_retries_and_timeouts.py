@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import itertools
 from functools import partial
-from typing import TYPE_CHECKING, Any, Never
+from typing import TYPE_CHECKING, Any, NamedTuple, Never
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import count, number
-from effactor.programs._program import Always, Composite, Fail, FlatMap, Program, Pure
+from effactor.programs._program import Always, AnyProgram, Composite, Fail, FlatMap, Program, Pure
 from effactor.programs._time_random_log import Now, Random, Sleep
 from effactor.programs._typevars import A_co, E, E_co, F, F_co
 from effactor.schedules._kinds import SHORTEST, fixed, recurs
@@ -31,14 +31,14 @@ if TYPE_CHECKING:
 class Retry(Composite[A_co, E_co, F_co]):
     """Run *source*, and run it again after a failure until *schedule* ends."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     schedule: Schedule[Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         attempt_numbers = itertools.count(1)
 
-        def attempt(on_failure: Callable[[Any], Program[Any, Any, Any]]) -> Program[Any, Any, Any]:
+        def attempt(on_failure: Callable[[Any], AnyProgram]) -> AnyProgram:
             return RetryAttempt(self.source, on_failure, next(attempt_numbers))
 
         return _Rounds(self.schedule, attempt, Fail).begin()
@@ -52,8 +52,8 @@ class RetryAttempt(Program[A_co, E_co, F_co]):
     was not retried, and can give each attempt a span.
     """
 
-    source: Program[Any, Any, Any]
-    function: Callable[[Any], Program[Any, Any, Any]]
+    source: AnyProgram
+    function: Callable[[Any], AnyProgram]
     number: int
 
 
@@ -61,19 +61,22 @@ class RetryAttempt(Program[A_co, E_co, F_co]):
 class Repeat(Composite[A_co, E_co, F_co]):
     """Run *source*, and run it again after each result until *schedule* ends."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     schedule: Schedule[Any]
 
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
-        return _Rounds(self.schedule, lambda ended: FlatMap(self.source, ended), Pure).begin()
+        def repetition(on_result: Callable[[Any], AnyProgram]) -> AnyProgram:
+            return FlatMap(self.source, on_result)
+
+        return _Rounds(self.schedule, repetition, Pure).begin()
 
 
 @structure.slotted
 class Delayed(Composite[A_co, E_co, F_co]):
     """Run *source* after some *seconds*."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     seconds: float
 
     @override
@@ -85,7 +88,7 @@ class Delayed(Composite[A_co, E_co, F_co]):
 class Every(Composite[Never, E_co, F_co]):
     """Run *source* now and then every *seconds*, without an end."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     seconds: float
 
     @override
@@ -93,60 +96,76 @@ class Every(Composite[Never, E_co, F_co]):
         return Repeat(self.source, fixed(self.seconds))
 
 
+class _Progress(NamedTuple):
+    """How far one run of a schedule has come."""
+
+    state: object  # the schedule's own
+    elapsed: float  # seconds from the start to the last decision
+    delay: float  # of the last decision
+    decided_at: datetime | None  # the time of the last decision; None if the schedule needs no time
+
+
 @structure.slotted
 class _Rounds:
-    """One run of a schedule: rounds, each of which makes the next.
+    """One run of a schedule. Each round makes the program of the next.
 
-    What one hands to the next are arguments, so nothing here ever changes, and nothing
-    of a round is left on the stack or the heap when the next begins.
+    The progress is passed on as an argument. So nothing here changes, and nothing of a round is
+    left on the stack or the heap when the next one begins.
     """
 
     schedule: Schedule[Any]
-    # Makes the program of one round, which calls its argument with what the schedule is to see.
-    one: Callable[[Callable[[Any], Program[Any, Any, Any]]], Program[Any, Any, Any]]
-    last: Callable[[Any], Program[Any, Any, Any]]
+    # Makes the program of one round, which calls its argument with the input for the schedule: the
+    # failure of a retry, or the result of a repetition.
+    make_round: Callable[[Callable[[Any], AnyProgram]], AnyProgram]
+    # Makes the final program from the last input, when the schedule has ended.
+    finish: Callable[[Any], AnyProgram]
 
-    def begin(self) -> Program[Any, Any, Any]:
-        """Note the time and run the first round."""
-        if not self.schedule.needs_time:
-            return self._run(self.schedule.begin(), 0.0, 0.0, None)
-        return FlatMap(Now(), lambda now: self._run(self.schedule.begin(), 0.0, 0.0, now))
+    def begin(self) -> AnyProgram:
+        """Read the time if the schedule needs it, and run the first round."""
+        if self.schedule.needs_time:
+            return FlatMap(Now(), self._first_round)
+        return self._first_round(None)
 
-    def _run(
-        self, state: Any, elapsed: float, delay: float, asked: datetime | None
-    ) -> Program[Any, Any, Any]:
-        """Run a round, then ask the schedule."""
+    def _first_round(self, now: datetime | None) -> AnyProgram:
+        return self._round(_Progress(self.schedule.begin(), 0.0, 0.0, now))
 
-        def ended(given: Any) -> Program[Any, Any, Any]:
-            if asked is None:
-                return draw(given, 0.0, None)
-            # The time of day may be set back; the delay has been waited for certain.
-            return FlatMap(
-                Now(), lambda now: draw(given, max(delay, (now - asked).total_seconds()), now)
-            )
+    def _round(self, progress: _Progress) -> AnyProgram:
+        return self.make_round(partial(self._read_time, progress))
 
-        def draw(given: Any, passed: float, now: datetime | None) -> Program[Any, Any, Any]:
-            ask = partial(self._ask, state, given, elapsed + passed, now)
-            return FlatMap(Random(), ask) if self.schedule.needs_chance else ask(0.0)
+    def _read_time(self, progress: _Progress, given: object) -> AnyProgram:
+        decided_at = progress.decided_at
+        if decided_at is None:
+            return self._draw_chance(progress, given)
 
-        return self.one(ended)
+        def with_time(now: datetime) -> AnyProgram:
+            # The time of day may be set back, but at least the delay has passed.
+            passed = max(progress.delay, (now - decided_at).total_seconds())
+            current = progress._replace(elapsed=progress.elapsed + passed, decided_at=now)
+            return self._draw_chance(current, given)
 
-    def _ask(
-        self, state: Any, given: Any, elapsed: float, now: datetime | None, chance: float
-    ) -> Program[Any, Any, Any]:
-        decision = self.schedule.decide(state, given, elapsed, chance)
+        return FlatMap(Now(), with_time)
+
+    def _draw_chance(self, progress: _Progress, given: object) -> AnyProgram:
+        if self.schedule.needs_chance:
+            return FlatMap(Random(), partial(self._decide, progress, given))
+        return self._decide(progress, given, 0.0)
+
+    def _decide(self, progress: _Progress, given: object, chance: float) -> AnyProgram:
+        decision = self.schedule.decide(progress.state, given, progress.elapsed, chance)
         if decision is None:
-            return self.last(given)
-        delay, following = decision
-        next_round = self._run(following, elapsed, delay, now)
+            return self.finish(given)
+        delay, state = decision
+        next_round = self._round(_Progress(state, progress.elapsed, delay, progress.decided_at))
         return _after(Sleep(delay, is_pause=True), next_round)
 
 
-def _after(sleep: Sleep, program: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
-    return FlatMap(sleep, Always(program)) if sleep.seconds > 0 else program
+def _after(sleep: Sleep, program: AnyProgram) -> AnyProgram:
+    if sleep.seconds > 0:
+        return FlatMap(sleep, Always(program))
+    return program
 
 
-def checked_schedule(where: str, schedule: Any, argument: str = "schedule") -> Schedule[Any]:
+def checked_schedule(where: str, schedule: object, argument: str = "schedule") -> Schedule[Any]:
     """Return *schedule* if it is one, and `recurs(n)` for a number."""
     if isinstance(schedule, int) and not isinstance(schedule, bool):
         return recurs(count(where, argument, schedule, 0))
@@ -176,7 +195,7 @@ def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
 class TimedOut(Program[A_co, E_co, F_co]):
     """Run *source*; after *seconds* interrupt it and fail with `Timeout`."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     seconds: float
 
 
@@ -184,5 +203,5 @@ class TimedOut(Program[A_co, E_co, F_co]):
 class Deadline(Program[A_co, E_co, F_co]):
     """Like `TimedOut`, but the time limit also applies to asks in forks of *source*."""
 
-    source: Program[Any, Any, Any]
+    source: AnyProgram
     seconds: float

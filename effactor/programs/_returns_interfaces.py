@@ -27,11 +27,11 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
 
 
-# `returns` declares the parameters of its interfaces invariant. Its own containers are
-# covariant by the same exception, and users of `Program` see it covariant.
+# `returns` declares the parameters of its interfaces invariant. `Program` is covariant anyway, as
+# the containers of `returns` are, which is why the type checkers are silenced here.
 #
-# No `abc.ABC` among the bases, here or there: its metaclass would make `isinstance`, which
-# is asked of all that we are given as a program, several times slower.
+# `abc.ABC` is not among the bases. Its metaclass would make `isinstance(value, Program)` several
+# times slower, and each argument that must be a program is checked in that way.
 class ResultLikeProgram(  # type: ignore[type-var]
     SupportsKindN["Program[Any, Any, Any]", A_co, E_co, F_co],
     ResultLikeN[A_co, E_co, F_co],  # pyright: ignore[reportInvalidTypeArguments]
@@ -39,9 +39,8 @@ class ResultLikeProgram(  # type: ignore[type-var]
 ):
     """What `returns` expects of a program; `Program` implements it.
 
-    The interfaces let `bind`, `lash` and `apply` take and give one type of failures and
-    effects. Those of `Program` unite two, so they accept and say more than that, which
-    their `type: ignore[override]` admits.
+    In the interfaces, `bind`, `lash` and `apply` keep the types of failures and effects. The
+    methods of `Program` unite two such types, which is why they have `type: ignore[override]`.
     """
 
     __slots__ = ()
@@ -53,7 +52,7 @@ class Applied(structure.FunctionValue):
 
     container: Program[Any, Any, Any]
 
-    def __call__(self, answer: Any) -> Program[Any, Any, Any]:
+    def __call__(self, answer: object) -> Program[Any, Any, Any]:
         """Return the program for this answer."""
         return self.container.map(Argument(answer))
 
@@ -62,9 +61,9 @@ class Applied(structure.FunctionValue):
 class Argument(structure.FunctionValue):
     """The function that calls a function with *value*."""
 
-    value: Any
+    value: object
 
-    def __call__(self, function: Callable[[Any], Any]) -> Any:
+    def __call__(self, function: Callable[[Any], object]) -> object:
         """Return what the function returns."""
         return function(self.value)
 

@@ -42,10 +42,9 @@ class Ask(Operation[R_co, E_co]):
         options: Headers, priority and the like, or None.
     """
 
-    # Not "timeout", which is a method of every program.
     ref: ActorRef[Any]
     message: Any
-    time_limit: float | None
+    time_limit: float | None  # not called `timeout`, which is a method of every program
     options: SendOptions | None = None
 
     @override
@@ -143,16 +142,16 @@ def free_ask(
     Raises:
         ValueError: If *timeout* is negative or NaN.
     """
-    lives = not is_callable(target)
-    if lives:
+    is_ephemeral = is_callable(target)
+    if not is_ephemeral:
         a_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
     if timeout is not None:
         waiting_time("free_ask", timeout)
     if options is not None:
         check_options("free_ask", options)
-    if lives:
-        return Ask(target, message, timeout, options)
-    return AskEphemeral(target, message, timeout, options)
+    if is_ephemeral:
+        return AskEphemeral(target, message, timeout, options)
+    return Ask(target, message, timeout, options)
 
 
 def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = None) -> Program[None]:

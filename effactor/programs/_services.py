@@ -61,57 +61,62 @@ class AbstractClass(Protocol[S_co]):
         ...
 
     def mro(self) -> list[type[Any]]:
-        """Tell it from a function."""
+        """Exclude functions, which are callable too, but have no `mro`."""
         ...
 
 
 @structure.slotted
+class _Offer(structure.ProgramNode):
+    """One `provide`. Without a *declared* class, it provides all classes of the implementation."""
+
+    declared: type[Any] | None
+    implementation: object
+
+    @property
+    def service(self) -> type[Any]:
+        """The most specific class that it provides."""
+        return self.implementation.__class__ if self.declared is None else self.declared
+
+    def provides(self, wanted: type[Any]) -> bool:
+        """Return whether the implementation can be used for *wanted*."""
+        if wanted in self.service.__mro__:
+            return True
+        try:
+            if self.declared is None:
+                return isinstance(self.implementation, wanted)
+            return issubclass(self.declared, wanted)
+        except TypeError:  # a protocol that cannot be checked at run time must be among the bases
+            return False
+
+
+@structure.slotted
 class Provided(PartialHandler):
-    """The handler of `Needs` that has these *offers*: pairs of class and implementation.
+    """The handler of `Needs`. It uses the first of its *offers* that fits."""
 
-    The class is None where the implementation may stand for all that it is.
-    """
-
-    offers: tuple[tuple[type[Any] | None, Any], ...]
+    offers: tuple[_Offer, ...]
 
     @override
-    def __call__(self, effect: Needs[Any]) -> Any:
+    def __call__(self, effect: Needs[Any]) -> object:
         """Return the implementation, or pass the effect on to outer handlers."""
-        for cls, implementation in self.offers:
-            if _offers(cls, implementation, effect.service):
-                return implementation
+        for offer in self.offers:
+            if offer.provides(effect.service):
+                return offer.implementation
         further_out: Perform[Any, Any] = Perform(effect)
         return further_out
 
     @override
-    def joined(self, other: Provided) -> Provided:
+    def combined_with(self, other: Provided) -> Provided:
         """Put the other's offers behind these."""
-        for cls, implementation in self.offers:
-            for other_cls, behind in other.offers:
-                wanted = _class(other_cls, behind)
-                if _offers(cls, implementation, wanted):
-                    first, second = _class(cls, implementation).__name__, wanted.__name__
+        for earlier in self.offers:
+            for later in other.offers:
+                if earlier.provides(later.service):
+                    first = earlier.service.__name__
+                    second = later.service.__name__
                     raise TypeError(
                         f"handle: the {second} would never be used, because provide({first}) "
                         f"before it also provides {second}: remove one of them, or nest them"
                     )
         return Provided(self.offers + other.offers)
-
-
-def _class(cls: type[Any] | None, implementation: Any) -> type[Any]:
-    """Return the class that an offer stands for."""
-    own: type[Any] = implementation.__class__
-    return own if cls is None else cls
-
-
-def _offers(cls: type[Any] | None, implementation: object, wanted: type[Any]) -> bool:
-    """Return whether an offered service can be used for *wanted*."""
-    if wanted in _class(cls, implementation).__mro__:
-        return True
-    try:
-        return isinstance(implementation, wanted) if cls is None else issubclass(cls, wanted)
-    except TypeError:  # a protocol that cannot be checked at run time: only by its name, then
-        return False
 
 
 def is_need(value: object) -> TypeIs[Needs[Any]]:
@@ -136,8 +141,8 @@ def service(service: Any, /) -> Any:
         contains `Needs[...]` until there is a `provide`.
     """
     check_type("service", "service", service, type, "a class")
-    asked: Perform[Any, Any] = Perform(Needs(service))
-    return asked
+    request: Perform[Any, Any] = Perform(Needs(service))
+    return request
 
 
 @overload
@@ -168,19 +173,20 @@ def provide(*given: Any) -> Any:
         TypeError: If the implementation is a program or a class, or not an instance of the given
             class. `provide(Service, SomeClass)` allows a class as the implementation.
     """
-    declared, implementation = _offer(given)
-    if structure.is_program(implementation):
+    offer = _offer_of(given)
+    if structure.is_program(offer.implementation):
         raise TypeError(
             "provide: the implementation must be a value, got the program "
-            f"{quoted(implementation)}: run it first, as in connect().bind(lambda database: "
+            f"{quoted(offer.implementation)}: run it first, as in connect().bind(lambda database: "
             "provide(database)(program))"
         )
-    offering: Handling[Any] = Handling(((Needs, Provided(((declared, implementation),))),))
-    return offering
+    handler = Provided((offer,))
+    handling: Handling[Any] = Handling(((Needs, handler),))
+    return handling
 
 
-def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
-    """Return the class and the implementation that `provide` was given."""
+def _offer_of(given: tuple[Any, ...]) -> _Offer:
+    """Check the arguments of `provide`."""
     if len(given) == 1:
         (implementation,) = given
         if inspect.isclass(implementation):
@@ -189,8 +195,8 @@ def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
                 f"provide: got the class {name}: give an instance, or provide(service, {name}) "
                 "if the class itself is the implementation"
             )
-        return None, implementation
-    if len(given) != len(("service", "implementation")):
+        return _Offer(None, implementation)
+    if len(given) != 2:  # noqa: PLR2004 - the class and the implementation
         raise TypeError(
             f"provide: one implementation, or a class and its implementation, got {len(given)} "
             "arguments; provide several services by nesting or in handle(provide(...), ...)"
@@ -206,4 +212,4 @@ def _offer(given: tuple[Any, ...]) -> tuple[type[Any] | None, Any]:
             f"provide: implementation must be an instance of {declared.__name__}, "
             f"got {quoted(implementation)}"
         )
-    return declared, implementation
+    return _Offer(declared, implementation)

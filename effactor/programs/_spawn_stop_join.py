@@ -30,7 +30,7 @@ else:
     actors = lazy_module("effactor.actors")
 
 
-structure.unsaid(DEFAULT)
+structure.omit_in_texts(DEFAULT)
 
 
 @final
@@ -50,7 +50,9 @@ class Stop(Operation[None]):
 
     @override
     def describe(self) -> str:
-        return f"stop {self.ref.path}" + ("" if self.mode == "graceful" else f" ({self.mode})")
+        if self.mode == "graceful":
+            return f"stop {self.ref.path}"
+        return f"stop {self.ref.path} ({self.mode})"
 
 
 @final

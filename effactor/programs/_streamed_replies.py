@@ -119,11 +119,13 @@ class Replies(Generic[T_co, E_co]):
         Returns:
             A program that returns the number of items.
         """
-        items = 0
-        while isinstance(item := (yield from self.next()), Some):
+        number_of_items = 0
+        item = yield from self.next()
+        while isinstance(item, Some):
             yield from function(item.unwrap())
-            items += 1
-        return items
+            number_of_items += 1
+            item = yield from self.next()
+        return number_of_items
 
     @program
     def to_list(self) -> Do[list[T_co], AskFailed | E_co]:
@@ -133,8 +135,10 @@ class Replies(Generic[T_co, E_co]):
             A program that returns the list.
         """
         items: list[T_co] = []
-        while isinstance(item := (yield from self.next()), Some):
+        item = yield from self.next()
+        while isinstance(item, Some):
             items.append(item.unwrap())
+            item = yield from self.next()
         return items
 
     @override

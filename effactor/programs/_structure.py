@@ -7,7 +7,8 @@ Invariants:
 
 * Nothing recurses along a chain of nodes. A program may be a million nodes deep, so each walk has
   a stack of its own. Only `render` recurses, and it stops at a fixed depth.
-* A node may stand in many places. It is hashed and pickled once, and a pair of nodes is compared
+* A node may occur many times in a tree. It is hashed and pickled once, and a pair of nodes is
+  compared
   once: `p = zip_(p, p)`, thirty times, has 31 nodes and a billion paths.
 * Plain tuples and dicts of keywords are opened, because arguments hold programs in them. Any other
   value is the user's own, and is compared, hashed and pickled as Python does it.
@@ -19,7 +20,7 @@ Rejected:
 * Plain dataclasses. Their `==`, `repr` and pickling recurse; and traces and codecs treat a
   dataclass as the user's data. `slotted` generates only the slots and `__init__`.
 * A metaclass for the slots. It would slow down `isinstance(value, Program)`.
-* Importing `Program`. It needs this module to be defined, so it registers with `node_base`.
+* Importing `Program`. It needs this module to be defined, so it registers itself here.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ from typing_extensions import TypeIs, TypeVar, override
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Hashable, Iterator
 
     from effactor.programs._program import Program
 
@@ -48,15 +49,15 @@ P = TypeVar("P", bound="type[Any]")
 _REPR_DEPTH = 6
 _REPR_NODES = 60
 
-_base: list[type[Any]] = []
+_program_class: list[type[Any]] = []  # holds `Program`, as soon as that is defined
 
 on_build: ContextVar[Callable[[object], None] | None] = ContextVar("effactor_build", default=None)
 """Is called with each new node. A durable run sets it, to notice programs that are discarded."""
 
 
-def node_base(cls: type[Any]) -> None:
-    """Name the class of programs; structure cannot import it without a circle."""
-    _base.append(cls)
+def register_program_class(cls: type[Any]) -> None:
+    """Register `Program`. This module cannot import it, because that would be a cycle."""
+    _program_class.append(cls)
 
 
 @dataclass_transform(eq_default=False)
@@ -65,15 +66,20 @@ def slotted(cls: P) -> P:
 
     The fields of a slotted base class come first.
     """
-    body = {name: v for name, v in vars(cls).items() if name not in {"__dict__", "__weakref__"}}
+    body = dict(vars(cls))
+    body.pop("__dict__", None)
+    body.pop("__weakref__", None)
     annotations = inspect.get_annotations(cls)
-    names = body["_field_names"] = (*getattr(cls, "_field_names", ()), *annotations)
-    made: dict[str, Any] = {}
-    exec(_init_code(names), vars(sys.modules[cls.__module__]), made)  # noqa: S102 - as dataclasses do
-    init = body["__init__"] = made["make_init"](on_build.get)
+    names = (*getattr(cls, "_field_names", ()), *annotations)
+    namespace: dict[str, Any] = {}
+    exec(_init_code(names), vars(sys.modules[cls.__module__]), namespace)  # noqa: S102 - as dataclasses do
+    init = namespace["make_init"](on_build.get)
     init.__qualname__ = f"{cls.__qualname__}.__init__"
     init.__annotations__ = {**annotations, "return": None}
+    # The defaults leave the body of the class, where they would conflict with the slots.
     init.__defaults__ = tuple(body.pop(name) for name in names if name in body) or None
+    body["__init__"] = init
+    body["_field_names"] = names
     body["__slots__"] = tuple(sorted(annotations))  # digests list the fields in this order
     return cast("P", type(cls.__name__, cls.__bases__, body))  # slots need a new class
 
@@ -93,10 +99,10 @@ def _init_code(names: tuple[str, ...]) -> CodeType:
 
 def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:
     """Return whether *value* is a program."""
-    return isinstance(value, _base[0])
+    return isinstance(value, _program_class[0])
 
 
-def a_program(where: str, argument: str, value: Any) -> Program[Any, Any, Any]:
+def a_program(where: str, argument: str, value: object) -> Program[Any, Any, Any]:
     """Return *value* if it is a program."""
     if is_program(value):
         return value
@@ -137,11 +143,11 @@ def advice_for(value: object) -> str | None:
 def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
     """Check that all values are programs."""
     for index, value in enumerate(values):
-        if not is_program(value):  # the usual case makes no text
+        if not is_program(value):  # so the name of the argument is formatted only for an error
             _ = a_program(where, f"{argument}[{index}]", value)
 
 
-def a_function(where: str, argument: str, value: Any, result: str) -> None:
+def a_function(where: str, argument: str, value: object, result: str) -> None:
     """Check that a value is callable; *result* says in words what it must return."""
     if is_program(value) or not callable(value):
         raise TypeError(
@@ -186,8 +192,11 @@ class ProgramNode:
         nodes = list(_children_first(self))
         children = {id(node): ChildIndex(index) for index, node in enumerate(nodes)}
 
+        def child_or_leaf(leaf: object) -> object:
+            return children.get(id(leaf), leaf)
+
         def state(node: object) -> dict[str, Any]:
-            return {n: _replaced(v, lambda v: children.get(id(v), v)) for n, v in fields(node)}
+            return {name: _replaced(value, child_or_leaf) for name, value in fields(node)}
 
         return rebuild, ([(node.__class__, state(node)) for node in nodes],)
 
@@ -202,8 +211,8 @@ class FunctionValue(ProgramNode):
     __slots__ = ()
 
 
-# What may hold programs inside a field: arguments, keyword arguments, and tuples in tuples. A
-# named tuple, or a dict with other keys, is the user's own value and stays whole.
+# A field may hold programs in a tuple of arguments, in nested tuples, or in a dict of keyword
+# arguments. A named tuple, or a dict with other keys, is the user's own value and is not opened.
 
 
 def _is_tuple(value: object) -> TypeIs[tuple[Any, ...]]:
@@ -216,7 +225,7 @@ def _is_keywords(value: object) -> TypeGuard[dict[str, Any]]:
     return all(type(key) is str for key in value)  # pyright: ignore[reportUnknownVariableType, reportUnknownArgumentType]
 
 
-# Remembered, because most of the classes above a node are interfaces without fields.
+# Cached, because most of the classes above a node are interfaces without fields.
 @functools.cache
 def _slots(cls: type[Any]) -> tuple[str, ...]:
     return tuple(sorted(name for base in cls.__mro__ for name in vars(base).get("__slots__", ())))
@@ -224,28 +233,30 @@ def _slots(cls: type[Any]) -> tuple[str, ...]:
 
 def fields(node: object) -> tuple[tuple[str, Any], ...]:
     """List a node's fields as pairs of name and value, sorted by name."""
-    cls: Any = type(node)  # `Any`, because to mypy a class is not hashable
+    cls: Hashable = type(node)
     return tuple((name, getattr(node, name)) for name in _slots(cls))
 
 
 def _leaves(node: object) -> list[Any]:
     """List what is in a node's fields, with tuples and keywords opened.
 
-    Each of those leaves a plain tuple that gives its shape. No other leaf is a plain tuple.
+    Each opened tuple or dict adds a plain tuple that describes its shape, so that `(a, (b,))` and
+    `((a,), b)` have different leaves. No other leaf is a plain tuple.
     """
-    found: list[Any] = []
+    leaves: list[Any] = []
     for _, value in fields(node):
         work: list[Any] = [value]
         if _is_keywords(value):
-            found.append((dict, *sorted(value)))
+            leaves.append((dict, *sorted(value)))
             work = [value[key] for key in sorted(value)]
         while work:
             part = work.pop()
             if _is_tuple(part):
                 work += part
-                part = tuple, len(part)
-            found.append(part)
-    return found
+                leaves.append((tuple, len(part)))
+            else:
+                leaves.append(part)
+    return leaves
 
 
 def _children_first(root: object) -> Iterator[Any]:
@@ -256,7 +267,9 @@ def _children_first(root: object) -> Iterator[Any]:
         node = work.pop()
         if id(node) in done:
             continue
-        missing = [it for it in _leaves(node) if isinstance(it, ProgramNode) and id(it) not in done]
+        missing = [
+            leaf for leaf in _leaves(node) if isinstance(leaf, ProgramNode) and id(leaf) not in done
+        ]
         if missing:
             work += [node, *missing]
         else:
@@ -272,7 +285,7 @@ def equal(left: object, right: object) -> bool:
         Python compares them, so two lambdas of the same text differ.
     """
     work: list[tuple[Any, Any]] = [(left, right)]
-    # A part that stands in many places is compared once, not once for each way to it.
+    # A node that occurs many times is compared once, and not once for each path to it.
     compared: set[tuple[int, int]] = set()
     while work:
         a, b = work.pop()
@@ -280,10 +293,11 @@ def equal(left: object, right: object) -> bool:
             continue
         if isinstance(a, ProgramNode) and type(a) is type(b):
             compared.add((id(a), id(b)))
-            leaves, others = _leaves(a), _leaves(b)
-            if len(leaves) != len(others):
+            leaves_of_a = _leaves(a)
+            leaves_of_b = _leaves(b)
+            if len(leaves_of_a) != len(leaves_of_b):
                 return False
-            work += zip(leaves, others, strict=True)
+            work += zip(leaves_of_a, leaves_of_b, strict=True)
         elif isinstance(a, ProgramNode) or isinstance(b, ProgramNode) or a != b:
             return False
     return True
@@ -307,59 +321,71 @@ def _replaced(value: Any, replace: Callable[[Any], Any], *, is_field: bool = Tru
 
 def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
     """Build a tree from the class and the fields of each node, which `__reduce__` lists."""
-    nodes: list[Any] = []
+    nodes: list[object] = []
+
+    def node_or_leaf(leaf: object) -> object:
+        return nodes[leaf.index] if type(leaf) is ChildIndex else leaf
+
     for cls, state in entries:
         node = cls.__new__(cls)
         for name, value in state.items():
-            setattr(
-                node,
-                name,
-                _replaced(value, lambda v: nodes[v.index] if type(v) is ChildIndex else v),
-            )
+            setattr(node, name, _replaced(value, node_or_leaf))
         nodes.append(node)
     return nodes[-1]
 
 
-@functools.cache
-def in_words(cls: type[Any]) -> str:
+def in_words(cls: type[object]) -> str:
     """Return the name of a class in lower case words: `unstash all`."""
-    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", cls.__name__).lower()
+    return _split_camel_case(cls.__name__)
 
 
-def function_name(function: Any) -> str:
+@functools.cache
+def _split_camel_case(name: str) -> str:
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()
+
+
+def function_name(function: object) -> str:
     """Return the name of a function, for texts."""
     name = getattr(function, "__qualname__", None)
-    return quoted(function) if name is None else str(name).replace("<locals>.", "")
+    if name is None:
+        return quoted(function)
+    return str(name).replace("<locals>.", "")
 
 
-# What a message or an actor has that says nothing special of it.
-_UNSAID: list[Any] = [None]
+_DEFAULT_OPTIONS: list[object] = [None]
 
 
-def unsaid(value: object) -> None:
-    """Leave a value of the fields `options` and `props` out of every text."""
-    _UNSAID.append(value)
+def omit_in_texts(default: object) -> None:
+    """Register a default of the fields `options` and `props`, which `render` leaves out."""
+    _DEFAULT_OPTIONS.append(default)
+
+
+def _is_omitted(name: str, value: object) -> bool:
+    if name in {"args", "kwargs"}:
+        return not value
+    return name in {"options", "props"} and value in _DEFAULT_OPTIONS
 
 
 def render(root: object) -> str:
     """Write a node as an expression, cut where it gets deep or long."""
-    # The depth is bounded, so recursion is safe here.
-    budget = iter(range(1, _REPR_NODES))
+    nodes_seen = 0
 
-    def one(value: Any, depth: int) -> str:
+    def write(value: object, depth: int) -> str:  # the depth is bounded, so recursion is safe here
+        nonlocal nodes_seen
         if _is_tuple(value):
-            inside = ", ".join(one(part, depth) for part in value)
-            return f"({inside}{',' if len(value) == 1 else ''})"
+            items = ", ".join(write(item, depth) for item in value)
+            return f"({items},)" if len(value) == 1 else f"({items})"
         if not isinstance(value, ProgramNode):
             is_function = callable(value) and not isinstance(value, type)
             return function_name(value) if is_function else quoted(value)
-        if not next(budget, 0) or depth >= _REPR_DEPTH:
+        nodes_seen += 1
+        if nodes_seen >= _REPR_NODES or depth >= _REPR_DEPTH:
             return "..."
-        parts: list[str] = []
-        for name, content in fields(value):
-            is_empty = name in {"args", "kwargs"} and not content
-            if not is_empty and not (name in {"options", "props"} and content in _UNSAID):
-                parts.append(f"{name}={one(content, depth + 1)}")
+        parts = [
+            f"{name}={write(content, depth + 1)}"
+            for name, content in fields(value)
+            if not _is_omitted(name, content)
+        ]
         return f"{type(value).__name__}({', '.join(parts)})"
 
-    return one(root, 0)
+    return write(root, 0)

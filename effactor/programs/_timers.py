@@ -32,7 +32,7 @@ class Timer:
         message: The message.
     """
 
-    # What is left of it, and to whom it belongs, only the interpreter knows.
+    # Only the interpreter knows the remaining time and the owner of a timer.
 
     delay: float
     ref: ActorRef[Any]

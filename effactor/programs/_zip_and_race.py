@@ -10,7 +10,7 @@ from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip
 from effactor.programs._program import Program
 from effactor.programs._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
 
-_NONE: Program[Never] = cast("Any", ...)  # for overloads: a program that is left out
+_LEFT_OUT: Program[Never] = cast("Any", ...)  # the default of a program in the overloads
 
 
 # Four overloads for each length of the tuple: see `race`.
@@ -122,42 +122,43 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
 # which all are `Never`. Programs with neither match all four, and the first counts. Each program
 # has type variables of its own, because mypy joins those of `*programs` to a common base; it does
 # so for six programs and more. mypy drops those of a program that is left out from a union;
-# pyright solves them as `Never` from `_NONE`; else it would infer `Any | Unknown` for untyped asks.
+# pyright solves them as `Never` from `_LEFT_OUT`; else it would infer `Any | Unknown` for untyped
+# asks.
 # pyright: reportInvalidTypeVarUse=false
 @overload
 def race(
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = _NONE,
-    s: Program[A4] = _NONE,
-    t: Program[A5] = _NONE,
+    r: Program[A3] = _LEFT_OUT,
+    s: Program[A4] = _LEFT_OUT,
+    t: Program[A5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5]: ...
 @overload
 def race(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = _NONE,
-    s: Program[A4, E4] = _NONE,
-    t: Program[A5, E5] = _NONE,
+    r: Program[A3, E3] = _LEFT_OUT,
+    s: Program[A4, E4] = _LEFT_OUT,
+    t: Program[A5, E5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5]: ...
 @overload
 def race(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = _NONE,
-    s: Program[A4, Never, F4] = _NONE,
-    t: Program[A5, Never, F5] = _NONE,
+    r: Program[A3, Never, F3] = _LEFT_OUT,
+    s: Program[A4, Never, F4] = _LEFT_OUT,
+    t: Program[A5, Never, F5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, Never, F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def race(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = _NONE,
-    s: Program[A4, E4, F4] = _NONE,
-    t: Program[A5, E5, F5] = _NONE,
+    r: Program[A3, E3, F3] = _LEFT_OUT,
+    s: Program[A4, E4, F4] = _LEFT_OUT,
+    t: Program[A5, E5, F5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5, F1 | F2 | F3 | F4 | F5]: ...
 @overload
@@ -183,36 +184,36 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
 def first_success(
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = _NONE,
-    s: Program[A4] = _NONE,
-    t: Program[A5] = _NONE,
+    r: Program[A3] = _LEFT_OUT,
+    s: Program[A4] = _LEFT_OUT,
+    t: Program[A5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never]]: ...
 @overload
 def first_success(  # type: ignore[overload-overlap]
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = _NONE,
-    s: Program[A4, E4] = _NONE,
-    t: Program[A5, E5] = _NONE,
+    r: Program[A3, E3] = _LEFT_OUT,
+    s: Program[A4, E4] = _LEFT_OUT,
+    t: Program[A5, E5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5]]: ...
 @overload
 def first_success(
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = _NONE,
-    s: Program[A4, Never, F4] = _NONE,
-    t: Program[A5, Never, F5] = _NONE,
+    r: Program[A3, Never, F3] = _LEFT_OUT,
+    s: Program[A4, Never, F4] = _LEFT_OUT,
+    t: Program[A5, Never, F5] = _LEFT_OUT,
     /,
 ) -> Program[A1 | A2 | A3 | A4 | A5, BranchesFailed[Never], F1 | F2 | F3 | F4 | F5]: ...
 @overload
 def first_success(
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = _NONE,
-    s: Program[A4, E4, F4] = _NONE,
-    t: Program[A5, E5, F5] = _NONE,
+    r: Program[A3, E3, F3] = _LEFT_OUT,
+    s: Program[A4, E4, F4] = _LEFT_OUT,
+    t: Program[A5, E5, F5] = _LEFT_OUT,
     /,
 ) -> Program[
     A1 | A2 | A3 | A4 | A5, BranchesFailed[E1 | E2 | E3 | E4 | E5], F1 | F2 | F3 | F4 | F5
@@ -241,9 +242,9 @@ def at_least(
     needed: int,
     p: Program[A1],
     q: Program[A2],
-    r: Program[A3] = _NONE,
-    s: Program[A4] = _NONE,
-    t: Program[A5] = _NONE,
+    r: Program[A3] = _LEFT_OUT,
+    s: Program[A4] = _LEFT_OUT,
+    t: Program[A5] = _LEFT_OUT,
     /,
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
@@ -251,9 +252,9 @@ def at_least(  # type: ignore[overload-overlap]
     needed: int,
     p: Program[A1, E1],
     q: Program[A2, E2],
-    r: Program[A3, E3] = _NONE,
-    s: Program[A4, E4] = _NONE,
-    t: Program[A5, E5] = _NONE,
+    r: Program[A3, E3] = _LEFT_OUT,
+    s: Program[A4, E4] = _LEFT_OUT,
+    t: Program[A5, E5] = _LEFT_OUT,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5], BranchesFailed[E1 | E2 | E3 | E4 | E5]
@@ -263,9 +264,9 @@ def at_least(
     needed: int,
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
-    r: Program[A3, Never, F3] = _NONE,
-    s: Program[A4, Never, F4] = _NONE,
-    t: Program[A5, Never, F5] = _NONE,
+    r: Program[A3, Never, F3] = _LEFT_OUT,
+    s: Program[A4, Never, F4] = _LEFT_OUT,
+    t: Program[A5, Never, F5] = _LEFT_OUT,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never], F1 | F2 | F3 | F4 | F5
@@ -275,9 +276,9 @@ def at_least(
     needed: int,
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
-    r: Program[A3, E3, F3] = _NONE,
-    s: Program[A4, E4, F4] = _NONE,
-    t: Program[A5, E5, F5] = _NONE,
+    r: Program[A3, E3, F3] = _LEFT_OUT,
+    s: Program[A4, E4, F4] = _LEFT_OUT,
+    t: Program[A5, E5, F5] = _LEFT_OUT,
     /,
 ) -> Program[
     Quorum[A1 | A2 | A3 | A4 | A5, E1 | E2 | E3 | E4 | E5],

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
@@ -22,10 +22,10 @@ LONGEST: Final = 1e9
 """Seconds, about 32 years: a delay that grows without a cap grows no further."""
 
 SHORTEST: Final = 1e-6
-"""Seconds: clocks of programs (`free_now`) do not tell shorter intervals."""
+"""Seconds: the shortest interval that the clock of programs (`free_now`) can measure."""
 
-# Times are sums of delays, which rounding leaves a little before or after the multiple
-# that they were meant to reach. A part of an interval.
+# A fraction of an interval. Times are sums of delays, so rounding leaves them a little before or
+# after the multiple of the interval that they were meant to reach.
 _TOLERANCE: Final = 1e-6
 
 
@@ -77,11 +77,14 @@ class Fixed(Schedule[object]):
     @override
     def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
         passed = elapsed / self.seconds
-        # If the multiple was not reached, an `|` had a round begin before: aim at it still.
+        # In an `|`, another schedule may have started a round before the last multiple was
+        # reached. Then that multiple stays the target.
         if passed >= state - _TOLERANCE:
             state = max(state + 1, math.ceil(passed - _TOLERANCE))
         delay = state * self.seconds - elapsed
-        return Decision(delay if delay > self.seconds * _TOLERANCE else 0.0, state)
+        if delay <= self.seconds * _TOLERANCE:
+            delay = 0.0
+        return Decision(delay, state)
 
     @override
     def __repr__(self) -> str:
@@ -116,7 +119,7 @@ class Exponential(Schedule[object]):
     @override
     def __repr__(self) -> str:
         parts = [repr(self.base)]
-        if self.factor != _FACTOR:
+        if self.factor != _DEFAULT_FACTOR:
             parts.append(f"factor={self.factor!r}")
         if self.cap is not None:
             parts.append(f"cap={self.cap!r}")
@@ -125,7 +128,7 @@ class Exponential(Schedule[object]):
         return f"exponential({', '.join(parts)})"
 
 
-_FACTOR: Final = 2.0
+_DEFAULT_FACTOR: Final = 2.0
 
 
 def recurs(n: int) -> Schedule[object]:
@@ -177,7 +180,7 @@ def fixed(seconds: float) -> Schedule[object]:
 
 
 def exponential(
-    base: float, factor: float = _FACTOR, cap: float | None = None, jitter: float = 0.0
+    base: float, factor: float = _DEFAULT_FACTOR, cap: float | None = None, jitter: float = 0.0
 ) -> Schedule[object]:
     """Create a schedule with exponential back-off: `base`, `base * factor`, `base * factor**2` ...
 
@@ -209,7 +212,7 @@ class Combined(Schedule[Any]):
     """Base of schedules made of others.
 
     Attributes:
-        parts: The schedules. Those of `&`, `|` and `then` are never of this very class.
+        parts: The schedules. Those of `&`, `|` and `then` never have the class of the whole.
     """
 
     parts: tuple[Schedule[Any], ...]
@@ -244,18 +247,19 @@ class AllOf(Combined):
 
     @override
     def decide(
-        self, state: tuple[Any, ...], given: Any, elapsed: float, chance: float
+        self, state: tuple[Any, ...], given: object, elapsed: float, chance: float
     ) -> Decision | None:
         decisions = [
-            part.decide(of_part, given, elapsed, chance)
-            for part, of_part in zip(self.parts, state, strict=True)
+            part.decide(part_state, given, elapsed, chance)
+            for part, part_state in zip(self.parts, state, strict=True)
         ]
-        # All are asked first, so that a predicate which raises does so in either order.
-        going_on = [decision for decision in decisions if decision is not None]
-        if len(going_on) < len(decisions):
+        # All parts decide before any is looked at. So a predicate that raises does so in `a & b`
+        # and in `b & a` alike.
+        continuing = [decision for decision in decisions if decision is not None]
+        if len(continuing) < len(decisions):
             return None
-        delay = max(decision.delay for decision in going_on)
-        return Decision(delay, tuple(decision.state for decision in going_on))
+        delay = max(decision.delay for decision in continuing)
+        return Decision(delay, tuple(decision.state for decision in continuing))
 
     @override
     def __repr__(self) -> str:
@@ -264,26 +268,39 @@ class AllOf(Combined):
         )
 
 
+class _ActivePart(NamedTuple):
+    """A part of a combined schedule that has not ended."""
+
+    position: int  # among the parts
+    state: object
+    began: float = 0.0  # seconds after the beginning of the whole schedule
+
+
 @dataclass(frozen=True, slots=True)
 class AnyOf(Combined):
     """Continue while one part continues, after the shortest delay.
 
-    A part that is over stays so. The state has the number and the state of each part
-    that is not.
+    A part that has ended is not asked again. The state lists the parts that have not ended.
     """
 
     @override
-    def begin(self) -> tuple[tuple[int, Any], ...]:
-        return tuple((index, part.begin()) for index, part in enumerate(self.parts))
+    def begin(self) -> tuple[_ActivePart, ...]:
+        return tuple(_ActivePart(index, part.begin()) for index, part in enumerate(self.parts))
 
     @override
     def decide(
-        self, state: tuple[tuple[int, Any], ...], given: Any, elapsed: float, chance: float
+        self, state: tuple[_ActivePart, ...], given: object, elapsed: float, chance: float
     ) -> Decision | None:
-        asked = {i: self.parts[i].decide(of_part, given, elapsed, chance) for i, of_part in state}
-        going_on = {index: decision for index, decision in asked.items() if decision is not None}
-        following = tuple((index, decision.state) for index, decision in going_on.items())
-        return Decision(min(d.delay for d in going_on.values()), following) if going_on else None
+        delays: list[float] = []
+        continuing: list[_ActivePart] = []
+        for active in state:
+            decision = self.parts[active.position].decide(active.state, given, elapsed, chance)
+            if decision is not None:
+                delays.append(decision.delay)
+                continuing.append(_ActivePart(active.position, decision.state))
+        if not continuing:
+            return None
+        return Decision(min(delays), tuple(continuing))
 
     @override
     def __repr__(self) -> str:
@@ -292,30 +309,26 @@ class AnyOf(Combined):
 
 @dataclass(frozen=True, slots=True)
 class InTurn(Combined):
-    """Follow one part after the other.
-
-    The state has the number of the part whose turn it is, its state, and how many
-    seconds after the beginning of the whole it began.
-    """
+    """Follow one part after the other. The state is the part whose turn it is."""
 
     @override
-    def begin(self) -> tuple[int, Any, float]:
-        return 0, self.parts[0].begin(), 0.0
+    def begin(self) -> _ActivePart:
+        return _ActivePart(0, self.parts[0].begin())
 
     @override
     def decide(
-        self, state: tuple[int, Any, float], given: Any, elapsed: float, chance: float
+        self, state: _ActivePart, given: object, elapsed: float, chance: float
     ) -> Decision | None:
-        index, of_part, began = state
+        active = state
         while True:
-            part = self.parts[index]
-            decision = part.decide(of_part, given, elapsed - began, chance)
+            part = self.parts[active.position]
+            decision = part.decide(active.state, given, elapsed - active.began, chance)
             if decision is not None:
-                return Decision(decision.delay, (index, decision.state, began))
-            index += 1
-            if index == len(self.parts):
+                return Decision(decision.delay, active._replace(state=decision.state))
+            position = active.position + 1
+            if position == len(self.parts):
                 return None
-            of_part, began = self.parts[index].begin(), elapsed
+            active = _ActivePart(position, self.parts[position].begin(), began=elapsed)
 
     @override
     def __repr__(self) -> str:
@@ -331,7 +344,7 @@ def called_on(schedule: Schedule[Any]) -> str:
 def combined(
     cls: type[Combined],
     one: Schedule[Any],
-    other: Any,
+    other: object,
     where: str,
     argument: str = "the right side",
 ) -> Schedule[Any]:
@@ -354,7 +367,7 @@ class While(Combined):
         return True
 
     @override
-    def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
+    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
         if not self.predicate(given):
             return None
         return self.parts[0].decide(state, given, elapsed, chance)
@@ -377,12 +390,12 @@ class UpTo(Combined):
         return True
 
     @override
-    def decide(self, state: Any, given: Any, elapsed: float, chance: float) -> Decision | None:
+    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
         decision = self.parts[0].decide(state, given, elapsed, chance)
         if decision is None:
             return None
         begins = elapsed + decision.delay
-        # Three times 0.1 is more than 0.3 for a computer, and not for anybody else.
+        # With floats, three times 0.1 is a little more than 0.3.
         in_time = begins <= self.seconds or math.isclose(begins, self.seconds)
         return decision if in_time else None
 

@@ -19,8 +19,8 @@ from effactor.programs._typevars import In
 
 In_contra = TypeVar("In_contra", contravariant=True)
 
-MOST: Final = 1000
-"""Delays that are listed without a limit."""
+_MAX_LISTED_DELAYS: Final = 1000
+"""The number of delays that `delays` lists at most, if it is given no limit."""
 
 
 class Decision(NamedTuple):
@@ -95,9 +95,9 @@ class Schedule(Generic[In_contra]):
 
     # ------------------------------------------------------------ composition
 
-    # What the result can look at is what both can. Type checkers settle the parameter of
-    # `self` before they see the argument, hence an overload for when it is `object`, and
-    # for the operators a reflected one for when the right side's is the narrower.
+    # A combined schedule accepts the inputs that both parts accept. Type checkers solve the
+    # parameter of `self` before they see the argument. So each method has an overload for a
+    # `Schedule[object]`, and each operator has a reflected one for a narrower right side.
 
     @overload
     def __and__(self: Schedule[object], other: Schedule[In]) -> Schedule[In]: ...
@@ -173,7 +173,7 @@ class Schedule(Generic[In_contra]):
         """
         return UpTo((self,), number("up_to", "seconds", seconds))
 
-    # ------------------------------------------------------------ to look at
+    # ------------------------------------------------------------ inspection
 
     def delays(
         self: Schedule[In],
@@ -208,13 +208,14 @@ class Schedule(Generic[In_contra]):
         if chance is None and self.needs_chance:
             raise ValueError(f"delays: {self!r} has a jitter: set chance=0.5, or a list of numbers")
         listed: list[float] = []
-        state, elapsed = self.begin(), 0.0
-        seen: Iterable[Any] = repeat(None) if inputs is None else inputs
+        state = self.begin()
+        elapsed = 0.0
+        given_inputs: Iterable[Any] = repeat(None) if inputs is None else inputs
         rounds = zip(
             repeat(None) if limit is None else range(limit),
-            seen,
-            _each("chance", 0.0 if chance is None else chance),
-            _each("durations", durations),
+            given_inputs,
+            _for_each_run("chance", 0.0 if chance is None else chance),
+            _for_each_run("durations", durations),
             strict=False,
         )
         for _, given, chance_now, duration in rounds:
@@ -223,10 +224,10 @@ class Schedule(Generic[In_contra]):
             decision = self.decide(state, given, elapsed, drawn)
             if decision is None:
                 break
-            if limit is None and len(listed) == MOST:
+            if limit is None and len(listed) == _MAX_LISTED_DELAYS:
                 raise ValueError(
-                    f"delays: {self!r} has more than {MOST} delays: limit the number, "
-                    "as in delays(10)"
+                    f"delays: {self!r} has more than {_MAX_LISTED_DELAYS} delays: limit the "
+                    "number, as in delays(10)"
                 )
             listed.append(decision.delay)
             elapsed += decision.delay
@@ -240,10 +241,10 @@ class Schedule(Generic[In_contra]):
         )
 
 
-def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") -> Schedule[Any]:
+def a_schedule(where: str, argument: str, value: object, kind: str = "a Schedule") -> Schedule[Any]:
     """Return *value* if it is a schedule."""
     if isinstance(value, Schedule):
-        return value  # pyright: ignore[reportUnknownVariableType] - it may see anything
+        return value  # pyright: ignore[reportUnknownVariableType] - its input type is erased
     hint = ""
     if isinstance(value, int) and not isinstance(value, bool):
         hint = f"; write recurs({value})"
@@ -252,7 +253,8 @@ def a_schedule(where: str, argument: str, value: Any, kind: str = "a Schedule") 
     raise TypeError(f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}")
 
 
-def _each(argument: str, value: Any) -> Iterable[Any]:
+def _for_each_run(argument: str, value: object) -> Iterable[Any]:
+    """Return the numbers of an iterable, or repeat a single number."""
     if isinstance(value, Iterable) and not isinstance(value, str | bytes):
         return value  # pyright: ignore[reportUnknownVariableType]
     return repeat(number("delays", argument, value))

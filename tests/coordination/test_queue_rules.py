@@ -31,7 +31,7 @@ class Queues(RuleBasedStateMachine):
         self.getters: list[int] = []
         self.putters: list[tuple[int, Any, float]] = []
         self.joiners: list[int] = []
-        self.in_hand: list[Any] = []
+        self.in_progress: list[Any] = []
         self.put_in: list[Any] = []
         self.revoked: list[Any] = []
         # Who was served, as the rules say.
@@ -55,7 +55,7 @@ class Queues(RuleBasedStateMachine):
 
     def model_take(self) -> Any:
         item = self.items.pop(0)[1]
-        self.in_hand.append(item)
+        self.in_progress.append(item)
         return item
 
     def settled(self) -> None:
@@ -73,7 +73,7 @@ class Queues(RuleBasedStateMachine):
                 self.let_in[waiter] = given
             else:
                 assert not self.items
-                assert not self.in_hand
+                assert not self.in_progress
                 assert waiter == self.joiners.pop(0)
                 assert given is None
 
@@ -103,15 +103,15 @@ class Queues(RuleBasedStateMachine):
 
     @rule()
     def done(self) -> None:
-        assert self.tested.done() is bool(self.in_hand)
-        if self.in_hand:
-            self.in_hand.pop()
+        assert self.tested.done() is bool(self.in_progress)
+        if self.in_progress:
+            self.in_progress.pop()
         self.settled()
 
     @rule()
     def join(self) -> None:
         waiter = self.new_waiter()
-        assert self.tested.is_finished is not bool(self.items or self.in_hand)
+        assert self.tested.is_finished is not bool(self.items or self.in_progress)
         if not self.tested.is_finished:
             self.tested.joiners[waiter] = None
             self.joiners.append(waiter)
@@ -129,12 +129,12 @@ class Queues(RuleBasedStateMachine):
         self.joiners = [w for w in self.joiners if w != waiter]
         self.settled()
 
-    @precondition(lambda self: any(e.item in self.in_hand for e in self.got.values()))
+    @precondition(lambda self: any(e.item in self.in_progress for e in self.got.values()))
     @rule(data=st.data())
     def give_back(self, data: st.DataObject) -> None:
-        handed = [w for w, e in self.got.items() if e.item in self.in_hand]
+        handed = [w for w, e in self.got.items() if e.item in self.in_progress]
         entry = self.got.pop(data.draw(st.sampled_from(handed)))
-        self.in_hand.remove(entry.item)
+        self.in_progress.remove(entry.item)
         rank = entry.priority if self.by_priority else 0
         self.items.append(((rank, entry.serial), entry.item))
         self.items.sort(key=lambda pair: pair[0])
@@ -163,8 +163,8 @@ class Queues(RuleBasedStateMachine):
     @invariant()
     def no_item_is_lost_or_doubled(self) -> None:
         assert len(self.tested.items) == len(self.items)
-        assert self.tested.in_hand == len(self.in_hand)
-        inside = [item for _, item in self.items] + self.in_hand
+        assert self.tested.in_progress == len(self.in_progress)
+        inside = [item for _, item in self.items] + self.in_progress
         assert len(inside) == len(set(inside))
 
     @invariant()

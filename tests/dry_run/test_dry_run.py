@@ -335,7 +335,7 @@ def test_a_loop_without_operations_ends(monkeypatch: pytest.MonkeyPatch) -> None
         while True:
             yield from pure(1)
 
-    monkeypatch.setattr(interpreter, "IDLE", 100_000)
+    monkeypatch.setattr(interpreter, "MAX_IDLE_NODES", 100_000)
     with pytest.raises(Livelock) as caught:
         dry_run(spinning())
     assert caught.value.busiest == ("/spinning#1",)
@@ -352,7 +352,7 @@ def test_a_program_that_thinks_between_operations_is_no_loop(
             yield from free_sleep(1)
         return 1
 
-    monkeypatch.setattr(interpreter, "IDLE", 50_000)
+    monkeypatch.setattr(interpreter, "MAX_IDLE_NODES", 50_000)
     assert dry_run(thinking()).outcome == Succeeded(1)
 
 

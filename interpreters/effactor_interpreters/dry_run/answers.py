@@ -19,28 +19,20 @@ if TYPE_CHECKING:
 
 
 NO_STUB: Final[Any] = object()
+"""Stands for a missing stub. None cannot, because it is a valid answer."""
 
 
 class Answers:
-    """The stubs that the user gave.
+    """The stubs that the user gave in `answers`."""
 
-    Attributes:
-        stubs: Key to stub.
-    """
-
-    def __init__(self, answers: Any) -> None:
-        """Check what was given.
-
-        Args:
-            answers: None, or a mapping.
-        """
+    def __init__(self, answers: object) -> None:
         if not isinstance(answers, Mapping | None):
             raise TypeError(
                 "dry_run: answers must be a mapping from messages, message types or functions to "
                 f"replies, such as {{Look: 3}}, got {quoted(answers)}"
             )
-        self.stubs: dict[Any, Any] = dict(answers or {})  # pyright: ignore[reportUnknownArgumentType]
-        for key, stub in self.stubs.items():
+        self._stubs: dict[Any, Any] = dict(answers or {})  # pyright: ignore[reportUnknownArgumentType]
+        for key, stub in self._stubs.items():
             name = key.__qualname__ if isinstance(key, type) else quoted(key)
             if isinstance(stub, type):
                 raise TypeError(
@@ -52,7 +44,7 @@ class Answers:
                 stub.close()
                 raise _asynchronous(name)
 
-    def find(self, operation: Any, subject: Any = NO_STUB) -> Any:
+    def find(self, operation: object, subject: object = NO_STUB) -> Any:
         """Find the stub for an operation.
 
         Returns:
@@ -62,32 +54,37 @@ class Answers:
         """
         for key in _keys(operation, subject):
             with suppress(KeyError, TypeError):  # a message that holds a list has no hash
-                return self.stubs[key]
+                return self._stubs[key]
         return NO_STUB
 
-    def of_actor(self, actor: Any) -> Any:
+    def of_actor(self, actor: object) -> Any:
         """Find the stub for the output of an agent.
 
         Returns:
             The stub by the function, or by the class or the nearest base; `NO_STUB` if there is
             none.
         """
-        kinds: tuple[Any, ...] = actor.__mro__ if isinstance(actor, type) else (actor,)
-        return next((self.stubs[kind] for kind in kinds if kind in self.stubs), NO_STUB)
+        keys: tuple[object, ...] = actor.__mro__ if isinstance(actor, type) else (actor,)
+        for key in keys:
+            if key in self._stubs:
+                return self._stubs[key]
+        return NO_STUB
 
 
-def _keys(operation: Any, subject: Any) -> Iterator[Any]:
+def _keys(operation: Any, subject: object) -> Iterator[object]:
+    """Yield the keys under which an operation may have a stub, the most specific first."""
     yield operation
     if class_of(operation) is Call:  # a function's class says nothing about it
         yield from answer_keys(subject)
     elif class_of(operation) is Signal:
         yield operation.name
     elif subject is not NO_STUB:
-        yield from (subject, *class_of(subject).__mro__)
+        yield subject
+        yield from class_of(subject).__mro__
     yield class_of(operation)
 
 
-def resolve(stub: Any, *args: Any, **kwargs: Any) -> Any:
+def resolve(stub: Any, /, *args: object, **kwargs: object) -> Any:
     """Return the answer that a stub gives.
 
     Returns:
@@ -96,7 +93,7 @@ def resolve(stub: Any, *args: Any, **kwargs: Any) -> Any:
     Raises:
         BaseException: The exception that the stub is, returns or raises.
     """
-    answer: Any = stub
+    answer = stub
     if callable(stub) and not isinstance(stub, BaseException):
         answer = stub(*args, **kwargs)
     if isinstance(answer, BaseException):

@@ -1,6 +1,6 @@
 """`dry_run`: run a program with stubs, and return the trace of what it would do.
 
-It follows the BehaviorTestKit of Pekko, which runs a behaviour without an actor system and
+It follows the BehaviorTestKit of Pekko, which runs a behavior without an actor system and
 returns what it would have done, as values.
 """
 
@@ -18,7 +18,7 @@ from effactor.errors import Deadlock, Livelock, MissingAnswer
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
-from effactor.programs._program import Handle, Program
+from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import a_program
 from effactor.traces._record import Kind, TraceRecord, sentence
 from effactor.traces._trace import Trace
@@ -95,12 +95,15 @@ def dry_run(
     else:
         recorder.record("end", recorder.path, recorder.path, outcome)
         return Trace(tuple(recorder.records), outcome)
-    # Outside the `except`, so that the signal does not show in the traceback.
+    # Outside the `except`, so that `Abandoned` does not show in the traceback.
     raise error
 
 
-IDLE: Final = 10_000_000
-"""Nodes that a program may evaluate between two operations before it is given up."""
+MAX_IDLE_NODES: Final = 10_000_000
+"""The number of nodes that a program may evaluate between two operations."""
+
+_RECORDS_TO_FIND_A_LOOP: Final = 200
+_RECORDS_IN_AN_ERROR: Final = 8
 
 _CONTAINERS: Final = frozenset({list, dict, set, bytearray, deque})
 
@@ -123,18 +126,19 @@ class Recorder(VirtualOwner):
         self.fiber: Fiber | None = None
         self._limit = limit
         self._operations = 0
-        self._idle = 0
+        self._idle_nodes = 0
 
-    def begin(self, kind: Kind, target: str, subject: Any = None) -> None:
+    def begin(self, kind: Kind, target: str, subject: object = None) -> None:
         """Record an operation.
 
         Raises:
             Abandoned: If it is one too many.
         """
         self._operations += 1
-        self._idle = 0
+        self._idle_nodes = 0
         if self._operations > self._limit:
-            others = (r.target for r in self.records[-200:] if r.target != self.path)
+            recent = self.records[-_RECORDS_TO_FIND_A_LOOP:]
+            others = (record.target for record in recent if record.target != self.path)
             busiest = Counter(others).most_common(3) or [(self.path, 0)]
             self.abandon(
                 Livelock(self._limit, tuple(path for path, _ in busiest)),
@@ -143,10 +147,10 @@ class Recorder(VirtualOwner):
             )
         self.record(kind, self.path, target, subject)
 
-    def record(self, kind: Kind, source: str, target: str, subject: Any) -> None:
-        """Append a record, with all that the recorder knows itself."""
+    def record(self, kind: Kind, source: str, target: str, subject: object) -> None:
+        """Append a record. The recorder adds the step, the time and the `named` programs."""
         if type(subject) in _CONTAINERS:
-            subject = copy(subject)  # the program may go on to change its own
+            subject = copy(subject)  # the program may change the original later
         step = len(self.records) + 1
         time = self.clock()
         within = () if self.fiber is None else self.fiber.within
@@ -157,14 +161,14 @@ class Recorder(VirtualOwner):
         for note in advice:
             error.add_note(note)
         if self.records:
-            last = [f"  {sentence(record)}" for record in self.records[-8:]]
+            last = [f"  {sentence(record)}" for record in self.records[-_RECORDS_IN_AN_ERROR:]]
             error.add_note("\n".join([f"the last of {len(self.records)} records:", *last]))
         raise Abandoned(error)
 
     # ------------------------------------------------------------ owner of the fibers
 
     @override
-    def run_first(self, fiber: Fiber, program: Program[Any, Any, Any]) -> None:
+    def run_first(self, fiber: Fiber, program: AnyProgram) -> None:
         self.fiber = fiber
         super().run_first(fiber, program)
 
@@ -182,7 +186,9 @@ class Recorder(VirtualOwner):
     @override
     def out_of_fuel(self, fiber: Fiber) -> bool:
         """Let other fibers run, unless the program has run too long without an operation."""
-        self._idle += FUEL
-        if self._idle >= IDLE:
-            self.abandon(Livelock(self._idle, (self.path,)), "the program loops without operations")
+        self._idle_nodes += FUEL
+        if self._idle_nodes >= MAX_IDLE_NODES:
+            self.abandon(
+                Livelock(self._idle_nodes, (self.path,)), "the program loops without operations"
+            )
         return super().out_of_fuel(fiber)

@@ -42,7 +42,7 @@ _CONTAINERS_OF_DECORATORS: Final[dict[str, Any]] = {
 """For each decorator of `returns`, the container in which `free_call` gives the result."""
 
 
-def call_answer(function: Callable[..., Any]) -> Any:
+def result_type_of(function: Callable[..., Any]) -> Any:
     """Return the type of the result of `free_call(function)`; `Any` if it declares none."""
     while isinstance(function, partial):
         function = function.func
@@ -60,12 +60,12 @@ def call_answer(function: Callable[..., Any]) -> Any:
 def _container_of_decorator(function: Any) -> Any:
     """Return the container of the outermost decorator of `returns` around a function, or None."""
     wrapper = inspect.unwrap(
-        function, stop=lambda each: _made_by(each) in _CONTAINERS_OF_DECORATORS
+        function, stop=lambda layer: _defining_function(layer) in _CONTAINERS_OF_DECORATORS
     )
-    return _CONTAINERS_OF_DECORATORS.get(_made_by(wrapper))
+    return _CONTAINERS_OF_DECORATORS.get(_defining_function(wrapper))
 
 
-def _made_by(function: Any) -> str:
+def _defining_function(function: Any) -> str:
     """Name the top-level function in whose source a function is defined, whatever it wraps."""
     if not hasattr(function, "__code__"):
         return ""
@@ -91,18 +91,18 @@ def _declared_result(function: Callable[..., Any]) -> Any:
     return annotation
 
 
-def actor_name(factory: Any) -> str:
+def actor_name(factory: Callable[..., Any]) -> str:
     """Name the class of the actors that a factory makes."""
     while isinstance(factory, partial):
         factory = factory.func
-    cls = factory if isinstance(factory, type) else call_answer(factory)
+    cls = factory if isinstance(factory, type) else result_type_of(factory)
     return cls.__name__ if isinstance(cls, type) and cls is not Any else "Actor"
 
 
 NO_ZERO: Final[Any] = Marker("NO_ZERO")
 """Returned by `zero` for a type without a zero value."""
 
-_FIXED: Final[dict[Any, Any]] = {
+_CONSTANT_ZEROS: Final[dict[Any, Any]] = {
     None: None,
     types.NoneType: None,
     datetime: EPOCH,
@@ -114,15 +114,12 @@ _FIXED: Final[dict[Any, Any]] = {
     Fraction: Fraction(),
 }
 
-_EMPTY: Final[dict[Any, Callable[[], Any]]] = {
-    cls: cls
-    for cls in (
-        *(bool, int, float, complex, str, bytes, bytearray),
-        *(list, dict, tuple, set, frozenset, deque),
-    )
-}
+_NUMBERS_AND_TEXTS: Final = (bool, int, float, complex, str, bytes, bytearray)
+_COLLECTIONS: Final = (list, dict, tuple, set, frozenset, deque)
+_BUILTINS: Final[frozenset[object]] = frozenset((*_NUMBERS_AND_TEXTS, *_COLLECTIONS))
+"""The classes whose zero value is what they return without arguments."""
 
-_ABSTRACT: Final[dict[Any, type[Any]]] = {
+_CONCRETE_CLASSES: Final[dict[Any, type[Any]]] = {
     **dict.fromkeys((abc.Iterable, abc.Collection, abc.Sequence, abc.MutableSequence), list),
     **dict.fromkeys((abc.Mapping, abc.MutableMapping), dict),
     **dict.fromkeys((abc.Set, abc.MutableSet), set),
@@ -151,12 +148,13 @@ def zero(annotation: Any) -> Any:
         return zero(annotation.__origin__)
     if isinstance(annotation, typing.NewType):
         return zero(annotation.__supertype__)
-    if (plain := unaliased(annotation)) is not annotation:
+    plain = unaliased(annotation)
+    if plain is not annotation:
         return zero(plain)
-    if annotation in _EMPTY:
-        return _EMPTY[annotation]()
-    if annotation in _FIXED:
-        return _FIXED[annotation]
+    if annotation in _BUILTINS:
+        return annotation()
+    if annotation in _CONSTANT_ZEROS:
+        return _CONSTANT_ZEROS[annotation]
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
     if origin is Literal:
@@ -165,7 +163,7 @@ def zero(annotation: Any) -> Any:
         if types.NoneType in arguments:
             return None
         zeros = (zero(member) for member in arguments)
-        return next((z for z in zeros if z is not NO_ZERO), NO_ZERO)
+        return next((value for value in zeros if value is not NO_ZERO), NO_ZERO)
     if origin is Maybe:
         return Nothing
     if origin in _WRAPPERS:
@@ -175,22 +173,23 @@ def zero(annotation: Any) -> Any:
         members = tuple(zero(member) for member in arguments)
         return NO_ZERO if NO_ZERO in members else members
     cls: Any = annotation if origin is None else origin
-    cls = _ABSTRACT.get(cls, cls)
-    return _instance(cls) if isinstance(cls, type) else NO_ZERO
+    cls = _CONCRETE_CLASSES.get(cls, cls)
+    return _zero_of_class(cls) if isinstance(cls, type) else NO_ZERO
 
 
-def _instance(cls: Any) -> Any:
+def _zero_of_class(cls: Any) -> Any:
     if issubclass(cls, Enum):
         return next(iter(cls), NO_ZERO)
     if typing.is_typeddict(cls):
         return NO_ZERO if cls.__required_keys__ else cls()
     if names_of(cls) is not None:
-        known = not issubclass(cls, BaseException | ActorRef | Program)
-        return _made(cls) if known else NO_ZERO
-    return NO_ZERO if _EMPTY.keys().isdisjoint(cls.__mro__) else _made(cls)
+        is_plain_data = not issubclass(cls, BaseException | ActorRef | Program)
+        return _without_arguments(cls) if is_plain_data else NO_ZERO
+    is_builtin_subclass = any(base in _BUILTINS for base in cls.__mro__)
+    return _without_arguments(cls) if is_builtin_subclass else NO_ZERO
 
 
-def _made(cls: type[Any]) -> Any:
+def _without_arguments(cls: type[object]) -> object:
     try:
         return cls()
     except Exception:  # it needs arguments; and a constructor of the user's may raise anything

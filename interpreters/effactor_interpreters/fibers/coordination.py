@@ -1,15 +1,15 @@
 """Queues, semaphores, deferreds and signals: what their operations do in every interpreter.
 
-`effactor.coordination` has the rules of who is served when; here the fibers wait.
-A fiber that is interrupted leaves its waiting line. What it was given already is
-taken back if it is interrupted before it goes on.
+`effactor.coordination` has the rules of who is served when, and this module lets the fibers wait. A
+fiber that is interrupted leaves its waiting line. If it was given an item or a permit, and is
+interrupted before its next turn, that is taken back.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
@@ -45,8 +45,8 @@ class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGenera
 class Contents:
     """What is in the queues, deferreds and semaphores of one system, or of one dry run.
 
-    The owner of a fiber has one as `coordination`. It removes a handle that has no
-    references any more.
+    The owner of a fiber has one as `coordination`. The contents of a handle are removed when
+    nothing refers to the handle any more.
     """
 
     __slots__ = ("_rules", "_signals")
@@ -60,10 +60,11 @@ class Contents:
         return len(self._rules)
 
     def of(self, handle: CoordinationHandle) -> Any:
-        """Return the rules and contents of a handle; they are empty when it is met first."""
+        """Return the rules and contents of a handle; they are empty at its first use."""
         rules = self._rules.get(handle)
         if rules is None:
-            rules = self._rules[handle] = handle.empty_contents()
+            rules = handle.empty_contents()
+            self._rules[handle] = rules
         return rules
 
     def signals(self, name: str) -> Signals:
@@ -78,7 +79,7 @@ class Contents:
     def forget_waiters_of(self, owner: object) -> None:
         """Take the fibers of an owner that crashed out of all waiting lines.
 
-        What they hold, such as permits, stays held: a crash runs no finaliser.
+        What they hold, such as permits, stays held: a crash runs no finalizer.
         """
         for rules in list(self._rules.values()):
             for line in rules.lines():
@@ -87,8 +88,13 @@ class Contents:
             settle(rules)
 
 
-def settle(rules: Any) -> None:
-    """Serve everybody whom the last change lets go on."""
+_Rules: TypeAlias = (
+    "DeferredRules[WaitInLine] | QueueRules[WaitInLine] | SemaphoreRules[WaitInLine]"
+)
+
+
+def settle(rules: _Rules) -> None:
+    """Serve all fibers that can continue after the last change."""
     for waiter, given in rules.settle():
         waiter.serve(given)
 
@@ -99,12 +105,12 @@ class WaitInLine:
 
     fiber: Fiber
     operation: Any
-    rules: Any  # the contents and rules of what it waits at
+    rules: _Rules  # of the queue, semaphore or deferred
     describe: Callable[[], str]  # says what is waited for
-    serve: Callable[[Any], None]  # lets the fiber go on with what it was given
+    serve: Callable[[Any], None]  # lets the fiber continue with what it was given
     _line: OrderedDict[Any, Any] = field(init=False)
 
-    def begin(self, line: OrderedDict[Any, Any], wanted: Any = None) -> Any:
+    def begin(self, line: OrderedDict[Any, Any], wanted: object = None) -> Any:
         """Join a line with what it asks for, and suspend the fiber."""
         self._line = line
         line[self] = wanted
@@ -117,8 +123,8 @@ class WaitInLine:
         return True
 
 
-def _undo(rules: Any, take_back: Callable[[Any], object], given: Any) -> None:
-    """Take back what a fiber was given that is interrupted before it goes on."""
+def _undo(rules: _Rules, take_back: Callable[[Any], object], given: object) -> None:
+    """Take an item or permits back from a fiber that is interrupted before its next turn."""
     take_back(given)
     settle(rules)
 
@@ -149,21 +155,29 @@ def deferred_complete(operation: DeferredComplete, fiber: Fiber) -> bool:
     return is_first
 
 
+def deferred_is_done(operation: DeferredIsDone, fiber: Fiber) -> bool:
+    """Return whether the deferred is completed."""
+    rules: DeferredRules[WaitInLine] = fiber.owner.coordination.of(operation.deferred)
+    return rules.outcome is not None
+
+
 # ------------------------------------------------------------ queues
 
 
 def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
     """Put an item in, once there is room."""
     rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
-    queue, item, priority = operation.queue, operation.item, operation.priority
     if not rules.has_room:
 
         def serve(entry: QueueEntry) -> None:
             fiber.resume(None, partial(_undo, rules, rules.revoke, entry))
 
-        waiting = WaitInLine(fiber, operation, rules, lambda: f"room in {queue.describe()}", serve)
-        return waiting.begin(rules.putters, (item, priority))
-    rules.put(item, priority)
+        def describe() -> str:
+            return f"room in {operation.queue.describe()}"
+
+        wait = WaitInLine(fiber, operation, rules, describe, serve)
+        return wait.begin(rules.putters, (operation.item, operation.priority))
+    rules.put(operation.item, operation.priority)
     settle(rules)
     return None
 
@@ -187,11 +201,12 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") 
 
 def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     """Take the next signal. It is not in `COORDINATION`, because `step` leaves it to its caller."""
-    return queue_get(QueueGet(fiber.owner.coordination.signals(operation.name)), fiber, "the")
+    queue = fiber.owner.coordination.signals(operation.name)
+    return queue_get(QueueGet(queue), fiber, what="the")
 
 
 def queue_done(operation: QueueDone, fiber: Fiber) -> None:
-    """Count one item in hand as finished."""
+    """Count one item that was taken as finished."""
     rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.done():
         raise RuntimeError(
@@ -208,11 +223,17 @@ def queue_join(operation: QueueJoin, fiber: Fiber) -> Any:
         return None
 
     def describe() -> str:
-        unfinished = len(rules.items) + rules.in_hand
+        unfinished = len(rules.items) + rules.in_progress
         jobs = "1 job" if unfinished == 1 else f"{unfinished} jobs"
         return f"the end of {jobs} of {operation.queue.describe()}"
 
     return WaitInLine(fiber, operation, rules, describe, fiber.resume).begin(rules.joiners)
+
+
+def queue_size(operation: QueueSize, fiber: Fiber) -> int:
+    """Count the items that wait to be taken."""
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
+    return len(rules.items)
 
 
 # ------------------------------------------------------------ semaphores
@@ -230,9 +251,8 @@ def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
     def describe() -> str:
         return f"{counted(operation.permits)} of {operation.semaphore.describe()}"
 
-    return WaitInLine(fiber, operation, rules, describe, serve).begin(
-        rules.waiting, operation.permits
-    )
+    wait = WaitInLine(fiber, operation, rules, describe, serve)
+    return wait.begin(rules.waiting, operation.permits)
 
 
 def semaphore_release(operation: SemaphoreRelease, fiber: Fiber) -> None:
@@ -242,16 +262,22 @@ def semaphore_release(operation: SemaphoreRelease, fiber: Fiber) -> None:
     settle(rules)
 
 
+def semaphore_available(operation: SemaphoreAvailable, fiber: Fiber) -> int:
+    """Count the permits that nobody holds."""
+    rules: SemaphoreRules[WaitInLine] = fiber.owner.coordination.of(operation.semaphore)
+    return rules.available
+
+
 COORDINATION: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     DeferredGet: deferred_get,
     DeferredComplete: deferred_complete,
-    DeferredIsDone: lambda o, fiber: fiber.owner.coordination.of(o.deferred).outcome is not None,
+    DeferredIsDone: deferred_is_done,
     QueuePut: queue_put,
     QueueGet: queue_get,
     QueueDone: queue_done,
     QueueJoin: queue_join,
-    QueueSize: lambda o, fiber: len(fiber.owner.coordination.of(o.queue).items),
+    QueueSize: queue_size,
     SemaphoreAcquire: semaphore_acquire,
     SemaphoreRelease: semaphore_release,
-    SemaphoreAvailable: lambda o, fiber: fiber.owner.coordination.of(o.semaphore).available,
+    SemaphoreAvailable: semaphore_available,
 }

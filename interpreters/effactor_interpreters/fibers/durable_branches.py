@@ -1,4 +1,4 @@
-"""`DurableBranch`: what an interpreter that replays programs learns about their structure.
+"""`DurableBranch`: what a durable run learns about the structure of its program.
 
 Only a durable run gives its fibers a branch. Operations reach an interpreter through its table, but
 the engine itself runs groups, forks and timeouts. So it reports these here.
@@ -6,13 +6,13 @@ the engine itself runs groups, forks and timeouts. So it reports these here.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.errors import Timeout
-    from effactor.programs._program import Program
+    from effactor.programs._program import AnyProgram
     from effactor_interpreters.runtime.world import Timer
 
 
@@ -23,7 +23,7 @@ class DurableBranch(Protocol):
         """Begin a group of branches, such as those of a `gather`."""
         ...
 
-    def fork(self, program: Program[Any, Any, Any]) -> DurableBranch:
+    def fork(self, program: AnyProgram) -> DurableBranch:
         """Begin a fork, and return its branch."""
         ...
 
@@ -37,7 +37,7 @@ class DurableBranch(Protocol):
     def timed_out(self, error: Timeout, timer: Timer) -> None:
         """Learn of the error of a timeout that has fired."""
 
-    def never_started(self, program: Program[Any, Any, Any]) -> None:
+    def never_started(self, program: AnyProgram) -> None:
         """Learn that this fork was interrupted before its first turn."""
 
 
@@ -45,4 +45,4 @@ class DurableGroup(NamedTuple):
     """A group that has begun."""
 
     concurrency: int | None  # a replayed group keeps the limit that it began with
-    branch: Callable[[int, Program[Any, Any, Any]], DurableBranch]  # by its index and its program
+    branch: Callable[[int, AnyProgram], DurableBranch]  # by its index and its program

@@ -3,20 +3,34 @@
 from __future__ import annotations
 
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple, Never
 
 from typing_extensions import override
 
 from effactor.errors import NoInterpreter, UnhandledEffect
 from effactor.programs._operation import InternalOperation, Operation
-from effactor.programs._program import Program
+from effactor.programs._program import AnyProgram, Program
 from effactor_interpreters.fibers.outcomes import SUSPENDED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._effects import Perform
+    from effactor.programs._effects import Perform, Table
     from effactor_interpreters.fibers.fiber import Fiber
+
+
+class HandlerLevel(NamedTuple):
+    """The handlers of one `handle`, and a link to those around it."""
+
+    handlers: Table
+    outer: HandlerLevel | None
+
+
+class Replacement(NamedTuple):
+    """The program that a handler has returned, and the handlers for that program's effects."""
+
+    program: AnyProgram
+    handlers: HandlerLevel | None
 
 
 def perform_effect(operation: Perform[Any, Any], fiber: Fiber) -> Any:
@@ -24,7 +38,7 @@ def perform_effect(operation: Perform[Any, Any], fiber: Fiber) -> Any:
     return _handled(operation.effect, fiber, _unhandled)
 
 
-def _unhandled(effect: Any, _fiber: Fiber) -> Any:
+def _unhandled(effect: Any, _fiber: Fiber) -> Never:
     raise UnhandledEffect(effect)
 
 
@@ -43,8 +57,10 @@ class RewritingTable(dict[type[Any], Any]):
         bases = key.__mro__
         if Operation in bases and InternalOperation not in bases:
             return self._offer
-        # Without the interpreter's shortcuts, which are no programs and would pass the handlers by.
-        return self._table.get(key, default) if Program in bases else default
+        if Program in bases:
+            return self._table.get(key, default)
+        # Other keys are shortcuts of the interpreter, such as `AtOnce`, which would skip handlers.
+        return default
 
     def _offer(self, operation: Operation[Any, Any], fiber: Fiber) -> Any:
         return _handled(operation, fiber, self._interpret)
@@ -64,20 +80,20 @@ def _handled(effect: Any, fiber: Fiber, otherwise: Callable[[Any, Fiber], Any]) 
     """
     level = fiber.effects
     while level is not None:
-        table, level = level
-        for cls, function in table:
+        for cls, function in level.handlers:
             if isinstance(effect, cls):
                 answer = function(effect)
                 if isinstance(answer, Program):
-                    fiber.instead = (answer, level)
+                    fiber.replacement = Replacement(answer, level.outer)
                     return SUSPENDED
                 if type(answer) is CoroutineType:
                     raise _asynchronous(effect, answer)
                 return answer
+        level = level.outer
     return otherwise(effect, fiber)
 
 
-def _asynchronous(effect: Any, answer: Any) -> TypeError:
+def _asynchronous(effect: object, answer: CoroutineType[Any, Any, Any]) -> TypeError:
     """Make the error for a handler that returns a coroutine."""
     answer.close()  # it is never awaited
     return TypeError(

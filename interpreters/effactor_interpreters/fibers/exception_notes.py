@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import re
 from traceback import extract_tb
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
@@ -27,11 +27,10 @@ if TYPE_CHECKING:
 LOG: Final = logging.getLogger("effactor.program")
 
 
-def lost(fiber: Fiber, what: str, error: Any) -> None:
+def lost(fiber: Fiber, what: str, error: object) -> None:
     """Log a failure or defect that cannot reach the caller of the program; *what* says why."""
     exception = error if isinstance(error, BaseException) else Failed(error)
-    who = getattr(fiber.owner, "full_path", fiber.owner.description)
-    LOG.error("%s: %s", who, what, exc_info=exception)
+    LOG.error("%s: %s", fiber.owner_name(), what, exc_info=exception)
 
 
 def together(message: str, defects: Sequence[BaseException]) -> BaseException:
@@ -39,38 +38,40 @@ def together(message: str, defects: Sequence[BaseException]) -> BaseException:
     return defects[0] if len(defects) == 1 else BaseExceptionGroup(message, defects)
 
 
-_MOST: Final = 20
-_PLACE: Final = re.compile(r"in \S+: \w+ ")
+_MAX_NOTES: Final = 20
+_ACTOR_AND_VERB: Final = re.compile(r"in \S+: \w+ ")
 _REPORTED: Final = "__effactor_reported__"
 
 
 def note(defect: BaseException, text: str) -> None:
     """Add a note to an exception, unless it is there already or cannot be.
 
-    One that says what an actor did, such as `in /till: handling Price(1)`, takes the place of an
-    earlier one.
+    A note that says what an actor did, such as `in /till: handling Price(1)`, replaces an earlier
+    one with the same actor and verb. Otherwise an exception that is raised often would collect
+    notes without end.
     """
     _forget_reported(defect)
     notes: list[str] = getattr(defect, "__notes__", [])
     if text in notes:
         return
-    place = _PLACE.match(text)
-    if place is not None:
-        notes[:] = [each for each in notes if not each.startswith(place[0])][1 - _MOST :]
+    match = _ACTOR_AND_VERB.match(text)
+    if match is not None:
+        others = [earlier for earlier in notes if not earlier.startswith(match[0])]
+        notes[:] = others[-(_MAX_NOTES - 1) :]
     try:
         defect.add_note(text)
-    except Exception:  # noqa: S110 - an exception may be frozen: it does without
+    except Exception:  # noqa: S110 - a frozen exception refuses notes
         pass
 
 
 class _Reported:
-    """The traceback with which an exception was reported; a pickle does without."""
+    """The traceback with which an exception was reported. It is left out of pickles."""
 
     def __init__(self, traceback: TracebackType | None = None) -> None:
         self.traceback = traceback
 
     @override
-    def __reduce__(self) -> tuple[Any, ...]:
+    def __reduce__(self) -> tuple[object, ...]:
         return _Reported, ()
 
 
@@ -80,11 +81,11 @@ def reported(defect: BaseException) -> None:
 
 
 def _forget_reported(defect: BaseException) -> None:
-    """Take what was reported before out of a traceback, to which Python adds each time."""
-    known: _Reported | None = defect.__dict__.get(_REPORTED)
+    """Cut the part that was reported before out of a traceback. Python extends it at each raise."""
+    report: _Reported | None = defect.__dict__.get(_REPORTED)
     link = defect.__traceback__
-    while known is not None and link is not None:
-        if link.tb_next is known.traceback:
+    while report is not None and link is not None:
+        if link.tb_next is report.traceback:
             link.tb_next = None
         link = link.tb_next
 
@@ -94,14 +95,14 @@ def set_context(error: object, before: BaseException) -> None:
 
     It goes to the end of the chain of contexts of *error*, if that is an exception.
     """
-    known: set[int] = set()
+    visited: set[int] = set()
     link: BaseException | None = before
-    while link is not None and id(link) not in known:
-        known.add(id(link))
+    while link is not None and id(link) not in visited:
+        visited.add(id(link))
         link = link.__context__
     last = error if isinstance(error, BaseException) else None
-    while last is not None and id(last) not in known:
-        known.add(id(last))
+    while last is not None and id(last) not in visited:
+        visited.add(id(last))
         if last.__context__ is None:
             # Not by assignment: an exception may be frozen.
             object.__setattr__(last, "__context__", before)
@@ -112,7 +113,7 @@ def note_path(defect: BaseException, failure: BaseException) -> None:
     """Note on a handler's exception which blocks had asked for it.
 
     The traceback of the exception ends in the handler; that of the failure which has carried it
-    goes on through the asking program.
+    continues through the asking program.
     """
     frames = extract_tb(failure.__traceback__)
     path = [

@@ -7,25 +7,22 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._fork_and_join import Fiber as Handle
+from effactor.programs._fork_and_join import Fiber as ForkHandle
 from effactor.programs._fork_and_join import Fork, InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._names import name_of
 from effactor.programs._resources import Finalize
 from effactor.streams._concurrent import AwaitFork, StartFork
 from effactor_interpreters.fibers.exception_notes import lost, together
-from effactor_interpreters.fibers.frames import leaves
+from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.outcomes import SUSPENDED
 from effactor_interpreters.fibers.scopes import AmongHandlers, EndForks, Scope
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.programs._program import Program
+    from effactor.programs._program import AnyProgram
     from effactor.streams._concurrent import Forks
     from effactor_interpreters.fibers.fiber import Fiber
-
-
-_BAD_ENDS: Final = (FailedWith, Died)
 
 
 class Forked:
@@ -36,16 +33,17 @@ class Forked:
     def __init__(self, name: str, fiber: Fiber, scope: Scope) -> None:
         self.name: str = name  # what it runs, in words
         self.fiber: Fiber = fiber
-        self.scope: Scope = scope  # that it belongs to
-        self.waiting: dict[Any, None] = {}  # what is called at its end
-        self._seen: int = 0
+        self.scope: Scope = scope  # the scope that it belongs to
+        self.waiting: dict[Callable[[], None], None] = {}  # the callbacks for its end, in order
+        self._seen: int = 0  # how many programs have got its outcome
         scope.members[self] = None
         fiber.on_end = self._ended
 
     def _ended(self, outcome: Exit[Any, Any]) -> None:
         if isinstance(outcome, Succeeded | Interrupted):
             self.scope.members.pop(self, None)
-        waiting, self.waiting = self.waiting, {}
+        waiting = self.waiting
+        self.waiting = {}
         for callback in waiting:
             callback()
 
@@ -58,7 +56,7 @@ class Forked:
         return outcome
 
     def not_seen(self) -> None:
-        """Learn that an interrupt came before someone went on with the outcome."""
+        """Learn that an interrupt came before a program continued with the outcome."""
         self._seen -= 1
         unseen = self.unseen()
         if unseen and self.scope.is_over:
@@ -70,7 +68,9 @@ class Forked:
     def unseen(self) -> FailedWith[Any] | Died | None:
         """Return its failure or defect, unless that was reported."""
         outcome = self.fiber.outcome
-        return outcome if not self._seen and isinstance(outcome, _BAD_ENDS) else None
+        if not self._seen and isinstance(outcome, FailedWith | Died):
+            return outcome
+        return None
 
     def when_ended(self, callback: Callable[[], None]) -> bool:
         """Call *callback* when it has ended; False if it has already."""
@@ -86,10 +86,10 @@ class ForkWait:
     __slots__ = ("_answer", "fiber", "forked")
 
     def __init__(
-        self, fiber: Fiber, handle: Handle[Any, Any], answer: Callable[[Fiber, Forked], None]
+        self, fiber: Fiber, handle: ForkHandle[Any, Any], answer: Callable[[Fiber, Forked], None]
     ) -> None:
         self.fiber: Fiber = fiber
-        self.forked: Forked = _bound(handle, fiber)
+        self.forked: Forked = _fork_to_wait_for(handle, fiber)
         self._answer = answer
 
     def begin(self) -> Any:
@@ -116,36 +116,37 @@ class ForkWait:
 
 def _described(forked: Forked) -> str:
     """Name a fork, and say what it waits for."""
-    found = leaves((forked.fiber,), 1)
-    if not found:
+    waits = innermost_waits((forked.fiber,), 1)
+    if not waits:
         return f"the fork {forked.name}"
-    # No further along a chain of forks: it may be long, or a circle.
-    first = found[0]
+    # A chain of forks that wait for forks is not followed: it may be long, or a cycle.
+    first = waits[0]
     what = f"the fork {first.forked.name}" if type(first) is ForkWait else first.describe()
     return f"the fork {forked.name}, which waits for {what}"
 
 
-def _fork(node: Fork[Any, Any, Any], fiber: Fiber) -> Handle[Any, Any]:
+def _fork(node: Fork[Any, Any, Any], fiber: Fiber) -> ForkHandle[Any, Any]:
     name = name_of(node.source)
     forked = start(fiber, name, node.source)
     forked.fiber.mark_as_fork()
-    return Handle(name, forked)
+    return ForkHandle(name, forked)
 
 
-def start(fiber: Fiber, name: str, program: Program[Any, Any, Any]) -> Forked:
+def start(fiber: Fiber, name: str, program: AnyProgram) -> Forked:
     """Start *program* as a fork of the fiber's scope; traces and errors call it *name*."""
-    made = fiber.child(program, f"fork {name}", attached=False)
+    child = fiber.child(program, f"fork {name}", attached=False)
     if fiber.branch is not None:
-        made.branch = fiber.branch.fork(program)
-    forked = Forked(name, made, fiber.its_scope())
-    made.begin()
+        child.branch = fiber.branch.fork(program)
+    forked = Forked(name, child, fiber.its_scope())
+    child.begin()
     return forked
 
 
-def _bound(handle: Handle[Any, Any], fiber: Fiber) -> Forked:
+def _fork_to_wait_for(handle: ForkHandle[Any, Any], fiber: Fiber) -> Forked:
+    """Return the fork of a handle. Raise `Deadlock` if *fiber* is a part of that fork."""
     forked: Forked = handle.binding
     if forked.fiber.parent is fiber or forked.fiber.outcome is not None:
-        return forked  # the usual cases, however deep forks are nested
+        return forked  # the usual cases need no walk through the ancestors
     ancestor: Fiber | None = fiber
     while ancestor is not None:
         if ancestor is forked.fiber:
@@ -154,19 +155,19 @@ def _bound(handle: Handle[Any, Any], fiber: Fiber) -> Forked:
     return forked
 
 
-def _answer_as_it_ended(fiber: Fiber, forked: Forked) -> None:
+def _resume_after_join(fiber: Fiber, forked: Forked) -> None:
     outcome = forked.outcome_seen()
     if isinstance(outcome, Interrupted):
         outcome = Died(FiberInterrupted(forked.name))
     fiber.resume_as(outcome, forked.not_seen)
 
 
-def _answer_its_exit(fiber: Fiber, forked: Forked) -> None:
+def _resume_with_exit(fiber: Fiber, forked: Forked) -> None:
     fiber.resume(forked.outcome_seen(), forked.not_seen)
 
 
 def _interrupt(node: InterruptFiber[Any], fiber: Fiber) -> Any:
-    wait = ForkWait(fiber, node.fiber, _answer_its_exit)
+    wait = ForkWait(fiber, node.fiber, _resume_with_exit)
     wait.forked.fiber.interrupt()
     return wait.begin()
 
@@ -180,7 +181,7 @@ class ForksEnding:
 
     fiber: Fiber
     scope: Scope
-    left: int = 1  # ends that it waits for; one stands for that of `begin`
+    remaining: int = 1  # the forks that still run, plus 1 until `begin` has interrupted them all
 
     def begin(self) -> Any:
         """Interrupt the forks, and let the fiber wait."""
@@ -188,7 +189,7 @@ class ForksEnding:
         members = tuple(self.scope.members)
         for member in members:
             if member.when_ended(self):
-                self.left += 1
+                self.remaining += 1
         for member in members:
             member.fiber.interrupt()
         self()
@@ -196,10 +197,11 @@ class ForksEnding:
 
     def __call__(self) -> None:
         """Learn that one more has ended."""
-        self.left -= 1
-        if self.left:
+        self.remaining -= 1
+        if self.remaining:
             return
-        members, self.scope.members = self.scope.members, {}
+        members = self.scope.members
+        self.scope.members = {}
         self.scope.is_over = True
         unseen = [member.unseen() for member in members]
         for outcome in unseen:
@@ -213,7 +215,7 @@ class ForksEnding:
             self.fiber.resume(None)
 
     def cancel_wait(self) -> bool:
-        """Never called because of an interrupt: a scope ends masked."""
+        """Keep waiting. No interrupt calls this, because a scope ends masked."""
         return False
 
     def branches(self) -> Sequence[Fiber]:
@@ -225,13 +227,13 @@ class ForksEnding:
         forks = [member for member in self.scope.members if member.fiber.outcome is None]
         if len(forks) == 1:
             return f"the end of {_described(forks[0])}"
-        names = [fork.name for fork in forks[:_SHOWN]]
+        names = [fork.name for fork in forks[:_MAX_SHOWN_FORKS]]
         if len(forks) > len(names):
             names.append("...")
         return f"the end of {len(forks)} forks ({', '.join(names)})"
 
 
-_SHOWN: Final = 3
+_MAX_SHOWN_FORKS: Final = 3
 
 
 def _finalize(node: Finalize[Any], fiber: Fiber) -> Any:
@@ -242,12 +244,14 @@ def _finalize(node: Finalize[Any], fiber: Fiber) -> Any:
 # ------------------------------------------------------------ the forks of streams
 
 
-def _start(node: StartFork, fiber: Fiber) -> None:
-    forks, key = node.forks, node.key
+def _start_stream_fork(node: StartFork, fiber: Fiber) -> None:
+    forks = node.forks
+    key = node.key
     forked = start(fiber, name_of(node.source), node.source)
     if node.pulls:
-        forked.fiber.lender = fiber  # what it opens stays open until the end of the stream
-    handle = forks.fibers[key] = Handle(forked.name, forked)
+        forked.fiber.scope_lender = fiber  # what it opens stays open until the end of the stream
+    handle: ForkHandle[Any, Any] = ForkHandle(forked.name, forked)
+    forks.fibers[key] = handle
 
     def ended() -> None:
         if forks.fibers.get(key) is handle:
@@ -259,8 +263,8 @@ def _start(node: StartFork, fiber: Fiber) -> None:
 
 
 @final
-class _Wait:
-    """What a fiber waits for until one of the forks has ended."""
+class _StreamForksWait:
+    """What a fiber waits for until one of the forks of a stream has ended."""
 
     __slots__ = ("_fiber", "_forks")
 
@@ -278,8 +282,8 @@ class _Wait:
         return True
 
     def branches(self) -> Sequence[Fiber]:
-        forked: list[Forked] = [each.binding for each in self._forks.fibers.values()]
-        return [each.fiber for each in forked if each.fiber.outcome is None]
+        forks: list[Forked] = [handle.binding for handle in self._forks.fibers.values()]
+        return [fork.fiber for fork in forks if fork.fiber.outcome is None]
 
     def describe(self) -> str:
         return "a part of a stream"
@@ -287,12 +291,12 @@ class _Wait:
 
 FORKS: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     Fork: _fork,
-    JoinFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_as_it_ended).begin(),
-    WaitFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _answer_its_exit).begin(),
+    JoinFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _resume_after_join).begin(),
+    WaitFiber: lambda node, fiber: ForkWait(fiber, node.fiber, _resume_with_exit).begin(),
     InterruptFiber: _interrupt,
     EndForks: lambda node, fiber: ForksEnding(fiber, node.scope).begin(),
     Finalize: _finalize,
-    StartFork: _start,
-    AwaitFork: lambda node, fiber: fiber.wait(_Wait(node.forks, fiber)),
+    StartFork: _start_stream_fork,
+    AwaitFork: lambda node, fiber: fiber.wait(_StreamForksWait(node.forks, fiber)),
 }
 """The functions of the nodes, for every interpreter's table."""

@@ -1,8 +1,9 @@
 """Frames: what a fiber has still to do, and how it is interrupted with its branches.
 
-Each frame is `(kind, payload, next frame)`. A node that surrounds another pushes one. A result is
-returned to the frame; a failure, defect or interrupt unwinds it. The frequent
-kinds, of `map`, `bind` and do-blocks, are left in the fiber's own loop.
+Each frame is `(kind, payload, next frame)`. It is a plain tuple, because a named one takes several
+times as long to make. A node that surrounds another pushes a frame. A result is returned to the
+frame; a failure, defect or interrupt unwinds it. The frequent kinds, those of `map`, `bind` and
+do-blocks, get their results in the fiber's own loop.
 
 A branch may itself wait for branches, thousands deep, so nothing here recurses.
 """
@@ -19,6 +20,7 @@ from effactor.programs._again import Round
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import (
+    AnyProgram,
     Attempt,
     Catch,
     Composite,
@@ -32,7 +34,7 @@ from effactor.programs._program import (
 )
 from effactor.programs._resources import Bracket, Ensure, OnInterrupt, Scoped, Uninterruptible
 from effactor.programs._retries_and_timeouts import RetryAttempt
-from effactor_interpreters.fibers.effects import RewritingTable
+from effactor_interpreters.fibers.effects import HandlerLevel, RewritingTable
 from effactor_interpreters.fibers.exception_notes import lost, note, set_context
 from effactor_interpreters.fibers.outcomes import (
     DEFECT,
@@ -40,7 +42,7 @@ from effactor_interpreters.fibers.outcomes import (
     FAILURE,
     FATAL,
     INTERRUPT,
-    NAMES,
+    MAX_NAMES,
     SUCCESS,
     Interruption,
 )
@@ -60,96 +62,104 @@ if TYPE_CHECKING:
 # pyright: reportUnknownVariableType=false
 
 
-# Kinds of frames.
-FLATMAP: Final = 0
-MAP: Final = 1
-BLOCK: Final = 2
-LASH: Final = 3
-CATCH: Final = 4
-ATTEMPT: Final = 5
-EXIT: Final = 6
-ENSURE: Final = 7
-AFTER: Final = 8  # a finaliser runs; the payload is the outcome it holds up
-NAMED: Final = 9
-EFFECTS: Final = 10  # restores the effect handlers that were in force
-REFINE: Final = 11
-MASK: Final = 12  # the end of an uninterruptible program
-SCOPE: Final = 13  # the end of a scope
-ACQUIRE: Final = 14  # a resource is being acquired
-ON_INTERRUPT: Final = 15
-SPAN: Final = 16  # the end of a span of OpenTelemetry
-RETRY: Final = 17  # one attempt of a retry
+# The kinds of frames, each with its payload.
+FLATMAP: Final = 0  # the function of a `bind`
+MAP: Final = 1  # the function of a `map`
+BLOCK: Final = 2  # the generator of a do-block
+LASH: Final = 3  # the function that recovers from any failure
+CATCH: Final = 4  # the `Catch` node
+ATTEMPT: Final = 5  # None
+EXIT: Final = 6  # None
+ENSURE: Final = 7  # the finalizer
+AFTER: Final = 8  # while a finalizer runs: the kind and value of the outcome before it
+NAMED: Final = 9  # the name, and the names around it
+EFFECTS: Final = 10  # the handlers to restore
+REFINE: Final = 11  # the exception classes
+MASK: Final = 12  # None; the end of an uninterruptible program
+SCOPE: Final = 13  # the scope to end
+ACQUIRE: Final = 14  # the `Bracket` node whose resource is being acquired
+ON_INTERRUPT: Final = 15  # the finalizer
+SPAN: Final = 16  # the span of OpenTelemetry to end
+RETRY: Final = 17  # the function that decides about the next attempt
 
-Frame = Any  # (kind, payload, next frame) or None: a recursive tuple, built millions of times
+_RECOVERING: Final = frozenset({LASH, CATCH, RETRY})
+"""The kinds of frames that only recover from failures, and pass a result on."""
+
+Frame = Any  # (kind, payload, next frame) or None; the type of the payload depends on the kind
 
 
 # ------------------------------------------------------------ entering
 
 
-def enter(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
+def enter(fiber: Fiber, node: Any, frames: Frame) -> tuple[Any, Frame]:
     """Enter a node that is none of the frequent ones; return what to evaluate next, and frames."""
-    entering = fiber.entries.get(type(p))
+    entering = fiber.entries.get(type(node))
     if entering is not None:
-        return entering(fiber, p, frames)
-    if isinstance(p, Composite):
-        return p.expand(), frames
-    if isinstance(p, Operation):
-        raise NoInterpreter(p.describe(), fiber.owner.description)
-    raise not_a_program(p)
+        return entering(fiber, node, frames)
+    if isinstance(node, Composite):
+        return node.expand(), frames
+    if isinstance(node, Operation):
+        raise NoInterpreter(node.describe(), fiber.owner.description)
+    raise not_a_program(node)
 
 
-def _named(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
+def _named(fiber: Fiber, node: Named[Any], frames: Frame) -> tuple[Any, Frame]:
     outer = fiber.within
-    if len(outer) < NAMES:
-        fiber.within = (*outer, p.name)
-    return p.source, (NAMED, (p.name, outer), frames)
+    if len(outer) < MAX_NAMES:
+        fiber.within = (*outer, node.name)
+    return node.source, (NAMED, (node.name, outer), frames)
 
 
-def _handle(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
-    for cls, _ in p.table:
+def _handle(fiber: Fiber, node: Handle[Any], frames: Frame) -> tuple[Any, Frame]:
+    for cls, _ in node.table:
         if Operation in cls.__mro__ and type(fiber.table) is not RewritingTable:
-            # Never undone: outside of the handler, it finds none and asks the interpreter.
+            # The fiber keeps this table after the `handle`: it then finds no handler, and
+            # passes each operation to the interpreter.
             fiber.table = RewritingTable(fiber.table)
-    outer, fiber.effects = fiber.effects, (p.table, fiber.effects)
-    return p.source, (EFFECTS, outer, frames)
+    outer = fiber.effects
+    fiber.effects = HandlerLevel(node.table, outer)
+    return node.source, (EFFECTS, outer, frames)
 
 
-def _among_handlers(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
-    if type(p.table) is RewritingTable:  # the handlers may be those of another fiber
-        fiber.table = p.table
-    outer, fiber.effects = fiber.effects, p.effects
-    return p.source, (EFFECTS, outer, frames)
+def _among_handlers(fiber: Fiber, node: AmongHandlers, frames: Frame) -> tuple[Any, Frame]:
+    if type(node.table) is RewritingTable:  # the handlers may be those of another fiber
+        fiber.table = node.table
+    outer = fiber.effects
+    fiber.effects = node.effects
+    return node.source, (EFFECTS, outer, frames)
 
 
-def _uninterruptible(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
+def _uninterruptible(fiber: Fiber, node: Uninterruptible[Any], frames: Frame) -> tuple[Any, Frame]:
     fiber.masked += 1
-    return p.source, (MASK, None, frames)
+    return node.source, (MASK, None, frames)
 
 
-def _bracket(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
-    if not p.interruptible:
+def _bracket(fiber: Fiber, node: Bracket[Any], frames: Frame) -> tuple[Any, Frame]:
+    if not node.interruptible:
         fiber.masked += 1
-    return p.acquire, (ACQUIRE, p, frames)
+    return node.acquire, (ACQUIRE, node, frames)
 
 
-def _scoped(fiber: Fiber, p: Any, frames: Frame) -> tuple[Any, Frame]:
-    scope = fiber.scope = Scope(fiber.scope, fiber.spawn_scope)
-    fiber.spawn_scope = scope if type(p) is Scoped else fiber.spawn_scope
-    return p.source, (SCOPE, scope, frames)
+def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any, Frame]:
+    scope = Scope(fiber.scope, fiber.spawn_scope)
+    fiber.scope = scope
+    if type(node) is Scoped:  # the end of a `Round` stops no actors
+        fiber.spawn_scope = scope
+    return node.source, (SCOPE, scope, frames)
 
 
 Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Frame]]]"
 """For each node that surrounds another, the function by which a fiber enters it."""
 
 ENTRIES: Entries = {
-    Lash: lambda _fiber, p, frames: (p.source, (LASH, p.function, frames)),
-    RetryAttempt: lambda _fiber, p, frames: (p.source, (RETRY, p.function, frames)),
-    Catch: lambda _fiber, p, frames: (p.source, (CATCH, (p.classes, p.function), frames)),
-    Attempt: lambda _fiber, p, frames: (p.source, (ATTEMPT, None, frames)),
-    ExitOf: lambda _fiber, p, frames: (p.source, (EXIT, None, frames)),
-    Refine: lambda _fiber, p, frames: (p.source, (REFINE, p.classes, frames)),
-    Ensure: lambda _fiber, p, frames: (p.source, (ENSURE, p.finalizer, frames)),
-    OnInterrupt: lambda _fiber, p, frames: (p.source, (ON_INTERRUPT, p.finalizer, frames)),
+    Lash: lambda _fiber, node, frames: (node.source, (LASH, node.function, frames)),
+    RetryAttempt: lambda _fiber, node, frames: (node.source, (RETRY, node.function, frames)),
+    Catch: lambda _fiber, node, frames: (node.source, (CATCH, node, frames)),
+    Attempt: lambda _fiber, node, frames: (node.source, (ATTEMPT, None, frames)),
+    ExitOf: lambda _fiber, node, frames: (node.source, (EXIT, None, frames)),
+    Refine: lambda _fiber, node, frames: (node.source, (REFINE, node.classes, frames)),
+    Ensure: lambda _fiber, node, frames: (node.source, (ENSURE, node.finalizer, frames)),
+    OnInterrupt: lambda _fiber, node, frames: (node.source, (ON_INTERRUPT, node.finalizer, frames)),
     Uninterruptible: _uninterruptible,
     Bracket: _bracket,
     Scoped: _scoped,
@@ -163,64 +173,71 @@ ENTRIES: Entries = {
 # ------------------------------------------------------------ leaving with a result
 
 
-def leave(fiber: Fiber, kind: int, payload: Any, v: Any, frames: Frame) -> tuple[int, Any, Frame]:
+def leave(
+    fiber: Fiber, kind: int, payload: Any, value: Any, frames: Frame
+) -> tuple[int, Any, Frame]:
     """Return the result *v* to a frame that is none of the frequent ones.
 
     Returns:
-        How it goes on: an outcome and its value, usually `SUCCESS` and a result, or
-        `EVALUATE` and a program; and the frames.
+        The kind of the outcome, its value, and the remaining frames. Usually that is `SUCCESS` and
+        a result, or `EVALUATE` and a program.
     """
-    if kind < ATTEMPT:  # it waits for a failure
-        return SUCCESS, v, frames
+    if kind in _RECOVERING:
+        return SUCCESS, value, frames
     if kind == ATTEMPT:
-        return SUCCESS, Success(v), frames
+        return SUCCESS, Success(value), frames
     if kind == EXIT:
-        return SUCCESS, Succeeded(v), frames
+        return SUCCESS, Succeeded(value), frames
     if kind == ENSURE:
-        return EVALUATE, payload, _finalising(fiber, SUCCESS, v, frames)
+        return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)
     if kind == AFTER:
         fiber.masked -= 1
         return *_unmasked(fiber, *payload), frames
     if kind == EFFECTS:
         fiber.effects = payload
     elif kind == NAMED:
-        fiber.within = payload[1]
+        _, fiber.within = payload
     elif kind == MASK:
         fiber.masked -= 1
-        return *_unmasked(fiber, SUCCESS, v), frames
+        return *_unmasked(fiber, SUCCESS, value), frames
     elif kind == ACQUIRE:
-        # From here on the release is certain, whatever comes first.
-        frames = (ENSURE, FlatMap(Pure(v), payload.release), frames)
+        # From here on the release runs, even if an interrupt is already waiting.
+        frames = (ENSURE, FlatMap(Pure(value), payload.release), frames)
         if not payload.interruptible:
             fiber.masked -= 1
             if fiber.interrupted and not fiber.masked:
                 return INTERRUPT, None, frames
-        return EVALUATE, FlatMap(Pure(v), payload.use), frames
+        return EVALUATE, FlatMap(Pure(value), payload.use), frames
     elif kind == SCOPE:
-        fiber.scope, fiber.spawn_scope = payload.outer, payload.outer_spawn_scope
-        return close(fiber, payload, SUCCESS, v, frames)
+        _restore_outer_scopes(fiber, payload)
+        return close(fiber, payload, SUCCESS, value, frames)
     elif kind == SPAN:
         payload.end()
-    return SUCCESS, v, frames
+    return SUCCESS, value, frames
+
+
+def _restore_outer_scopes(fiber: Fiber, scope: Scope) -> None:
+    fiber.scope = scope.outer
+    fiber.spawn_scope = scope.outer_spawn_scope
 
 
 def close(
     fiber: Fiber, scope: Scope | None, kind: int, value: Any, frames: Frame
 ) -> tuple[int, Any, Frame]:
-    """End a scope, if anything was ever left to it; return how it goes on, as `leave` does.
+    """End a scope, and return the same as `leave`. None is a scope that never had any content.
 
-    The outcome with which its program ended is held up until then.
+    The outcome of the scope's program waits in a frame until the scope has ended.
     """
     if scope is None:
         return kind, value, frames
     if not scope.members and not scope.finalizers:
         scope.is_over = True
         return kind, value, frames
-    return EVALUATE, scope.closing(), _finalising(fiber, kind, value, frames)
+    return EVALUATE, scope.closing(), _finalizing(fiber, kind, value, frames)
 
 
-def _finalising(fiber: Fiber, kind: int, value: Any, frames: Frame) -> Frame:
-    """Begin a finaliser, which is not interrupted: a frame holds up the outcome until its end."""
+def _finalizing(fiber: Fiber, kind: int, value: Any, frames: Frame) -> Frame:
+    """Mask the fiber for a finalizer, and push a frame that keeps the outcome until its end."""
     fiber.masked += 1
     return AFTER, (kind, value), frames
 
@@ -237,13 +254,13 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
     frames = fiber.frames
     while True:
         while frames is not None:
-            tag, payload, frames = frames
-            if tag == BLOCK:
+            frame_kind, payload, frames = frames
+            if frame_kind == BLOCK:
                 if payload.gi_frame is None:
-                    continue  # it raised this itself
+                    continue  # the block has ended by raising this error
                 raised = as_exception(kind, error)
                 try:
-                    p = payload.throw(raised)
+                    node = payload.throw(raised)
                 except StopIteration as stop:
                     if kind != INTERRUPT:
                         fiber.frames = frames
@@ -252,7 +269,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     if other is raised:
                         continue  # the block let it through
                     if isinstance(other, Interruption):
-                        kind, error = INTERRUPT, None
+                        kind = INTERRUPT
+                        error = None
                     elif isinstance(other, FATAL):
                         fiber.frames = frames
                         fiber.die(other)
@@ -261,54 +279,54 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                         kind, error = fiber.raised(explain(other))
                     else:
                         what = "a program raised an exception while it was interrupted"
-                        fiber.overtake(*fiber.raised(explain(other)), what)
+                        fiber.keep_replaced(*fiber.raised(explain(other)), what)
                 else:
                     if kind == INTERRUPT:
-                        # Its `finally` performs effects; it goes on, masked, and
-                        # the interrupt goes on after it.
-                        frames = _finalising(fiber, INTERRUPT, None, frames)
+                        # The block performs operations in a `finally`. It continues masked, and
+                        # the interrupt continues after its end.
+                        frames = _finalizing(fiber, INTERRUPT, None, frames)
                     elif kind == FAILURE:
-                        fiber.mark(raised)
+                        fiber.mark_as_failure(raised)
                     fiber.frames = (BLOCK, payload, frames)
-                    return _checked(payload, p)
-            elif tag == ENSURE or (tag == ON_INTERRUPT and kind == INTERRUPT):
-                fiber.frames = _finalising(fiber, kind, error, frames)
+                    return _checked(payload, node)
+            elif frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT):
+                fiber.frames = _finalizing(fiber, kind, error, frames)
                 return payload
-            elif tag == AFTER:
+            elif frame_kind == AFTER:
                 fiber.masked -= 1
-                kind, error = _after_finaliser(fiber, payload, kind, error)
-            elif tag == MASK or (tag == ACQUIRE and not payload.interruptible):
+                kind, error = _after_finalizer(fiber, payload, kind, error)
+            elif frame_kind == MASK or (frame_kind == ACQUIRE and not payload.interruptible):
                 fiber.masked -= 1
                 kind, error = _unmasked(fiber, kind, error)
-            elif tag == SCOPE:
-                fiber.scope, fiber.spawn_scope = payload.outer, payload.outer_spawn_scope
+            elif frame_kind == SCOPE:
+                _restore_outer_scopes(fiber, payload)
                 kind, error, frames = close(fiber, payload, kind, error, frames)
                 if kind == EVALUATE:
                     fiber.frames = frames
                     return error
-            elif tag == EFFECTS:
+            elif frame_kind == EFFECTS:
                 fiber.effects = payload
-            elif tag == NAMED:
-                # Not on failures: they are the user's values, perhaps raised many times.
+            elif frame_kind == NAMED:
                 name, fiber.within = payload
-                if kind == DEFECT:
+                if kind == DEFECT:  # failures are the user's values, and get no notes
                     note(error, f"in {quoted(name)}")
-            elif tag == SPAN:
+            elif frame_kind == SPAN:
                 payload.end(kind, error)
             elif kind == FAILURE:
-                recovery = _recover(tag, payload, error)
+                recovery = _recover(frame_kind, payload, error)
                 if recovery is not None:
                     fiber.frames = frames
                     return recovery
             elif kind == DEFECT:
-                if tag == REFINE and is_one_of(error, payload):
+                if frame_kind == REFINE and is_one_of(error, payload):
                     kind = FAILURE
-                elif tag == RETRY:
+                elif frame_kind == RETRY:
                     _note_not_retried(error)
-                elif tag == EXIT:
+                elif frame_kind == EXIT:
                     fiber.frames = frames
                     return Pure(Died(error))
-        scope, fiber.scope = fiber.scope, None
+        scope = fiber.scope
+        fiber.scope = None
         kind, error, frames = close(fiber, scope, kind, error, None)
         if kind == EVALUATE:
             fiber.frames = frames
@@ -341,41 +359,41 @@ def _note_not_retried(defect: BaseException) -> None:
 
 
 def _unmasked(fiber: Fiber, kind: int, error: Any) -> tuple[int, Any]:
-    """Let an interrupt take effect that was held up, if there is one."""
+    """Return the outcome, or an interrupt if one has waited for the end of the mask."""
     if not fiber.interrupted or fiber.masked:
         return kind, error
     if kind == DEFECT:
-        fiber.overtake(kind, error, "an exception was replaced by an interrupt")
+        fiber.keep_replaced(kind, error, "an exception was replaced by an interrupt")
     return INTERRUPT, None
 
 
-def _after_finaliser(fiber: Fiber, held: tuple[int, Any], kind: int, error: Any) -> tuple[int, Any]:
-    """Say how it goes on when a finaliser itself ended badly."""
-    before, value = held
-    if before == DEFECT and kind == FAILURE:
+def _after_finalizer(fiber: Fiber, held: tuple[int, Any], kind: int, error: Any) -> tuple[int, Any]:
+    """Combine the outcome before a finalizer with the finalizer's own failure or defect."""
+    kind_before, value_before = held
+    if kind_before == DEFECT and kind == FAILURE:
         # Code that recovers from the failure would not notice the defect.
-        lost(fiber, "a finaliser failed after a defect", error)
-        return _unmasked(fiber, before, value)
-    if before not in {SUCCESS, INTERRUPT} and value is not error:
-        set_context(error, as_exception(before, value))
-    if before == INTERRUPT or (fiber.interrupted and not fiber.masked):
-        # The interrupt goes on, whatever the finaliser did.
+        lost(fiber, "a finalizer failed after a defect", error)
+        return _unmasked(fiber, kind_before, value_before)
+    if kind_before not in {SUCCESS, INTERRUPT} and value_before is not error:
+        set_context(error, as_exception(kind_before, value_before))
+    if kind_before == INTERRUPT or (fiber.interrupted and not fiber.masked):
+        # The interrupt continues, whatever the finalizer did.
         if kind != INTERRUPT:
-            fiber.overtake(kind, error, "a finaliser failed after an interrupt")
+            fiber.keep_replaced(kind, error, "a finalizer failed after an interrupt")
         return INTERRUPT, None
     return kind, error
 
 
-def _recover(tag: int, payload: Any, error: Any) -> Any:
-    """Return the program that goes on after a failure met this frame, if it does."""
-    if tag == ATTEMPT:
+def _recover(frame_kind: int, payload: Any, error: object) -> AnyProgram | None:
+    """Return the program that recovers from a failure at this frame, or None."""
+    if frame_kind == ATTEMPT:
         return Pure(Failure(error))
-    if tag == EXIT:
+    if frame_kind == EXIT:
         return Pure(FailedWith(error))
-    if tag in {LASH, RETRY}:
+    if frame_kind in {LASH, RETRY}:
         return FlatMap(Pure(error), payload)
-    if tag == CATCH and is_one_of(error, payload[0]):
-        return FlatMap(Pure(error), payload[1])
+    if frame_kind == CATCH and is_one_of(error, payload.classes):
+        return FlatMap(Pure(error), payload.function)
     return None
 
 
@@ -392,36 +410,38 @@ def as_exception(kind: int, error: Any) -> BaseException:
 def branches_of(pending: Pending | None) -> Sequence[Fiber]:
     """List the branches that still run, if *pending* is a wait for branches; else none."""
     branches = getattr(pending, "branches", None)
-    found: Sequence[Fiber] = () if branches is None else branches()
-    return found
+    if branches is None:
+        return ()
+    running: Sequence[Fiber] = branches()
+    return running
 
 
 def interrupt(fibers: Sequence[Fiber]) -> None:
     """Interrupt fibers, in order, each together with the branches that it waits for.
 
-    Those that have ended, or know already, are left alone.
+    Those that have ended, or are interrupted already, are skipped.
     """
-    left = list(reversed(fibers))
-    while left:
-        fiber = left.pop()
+    remaining = list(reversed(fibers))
+    while remaining:
+        fiber = remaining.pop()
         if fiber.outcome is None and not fiber.interrupted:
             fiber.interrupted = True
-            left.extend(reversed(fiber.let_go()))
+            remaining.extend(reversed(fiber.stop_waiting()))
 
 
 def abandon(fiber: Fiber) -> None:
     """Close the open do-blocks of a fiber, its branches and forks: they never run again.
 
-    Nothing that a block yields while it is closed is performed; one that insists on
-    yielding is left to the garbage collector.
+    Nothing that a block yields while it is closed is performed. A block that keeps yielding is left
+    to the garbage collector.
     """
-    left = [fiber]
-    cut: list[Frame] = []
-    while left:
-        frames, others = left.pop().cut_off()
-        cut.append(frames)
-        left.extend(reversed(others))
-    for frames in reversed(cut):  # the last started branch is closed first
+    remaining = [fiber]
+    stacks: list[Frame] = []
+    while remaining:
+        frames, others = remaining.pop().cut_off()
+        stacks.append(frames)
+        remaining.extend(reversed(others))
+    for frames in reversed(stacks):  # the last started branch is closed first
         while frames is not None:
             kind, payload, frames = frames  # noqa: PLW2901 - a linked list
             if kind == BLOCK:
@@ -432,7 +452,7 @@ def abandon(fiber: Fiber) -> None:
 
 def _close(block: GeneratorType[Any, Any, Any]) -> None:
     """Close a block: it may yield once in each `finally` that it is in."""
-    for _ in range(_FINALLY):
+    for _ in range(_MAX_CLOSE_ATTEMPTS):
         try:
             block.close()
         except (KeyboardInterrupt, SystemExit):
@@ -443,22 +463,21 @@ def _close(block: GeneratorType[Any, Any, Any]) -> None:
             return
 
 
-_FINALLY: Final = 100
-"""Times that a block is closed at most."""
+_MAX_CLOSE_ATTEMPTS: Final = 100
 
 
-def leaves(fibers: Sequence[Fiber], most: int) -> list[Pending]:
-    """List what fibers wait for in the end, *most* at most: for branches what those wait for.
+def innermost_waits(fibers: Sequence[Fiber], limit: int) -> list[Pending]:
+    """List what fibers wait for, up to *limit* waits.
 
-    Branches that are ready to go on wait for nothing.
+    A wait for branches is replaced by the waits of these. A branch that is ready to run has none.
     """
-    left = list(reversed(fibers))
-    found: list[Pending] = []
-    while left and len(found) < most:
-        pending = left.pop().pending
+    remaining = list(reversed(fibers))
+    waits: list[Pending] = []
+    while remaining and len(waits) < limit:
+        pending = remaining.pop().pending
         inside = branches_of(pending)
         if inside:
-            left.extend(reversed(inside))
+            remaining.extend(reversed(inside))
         elif pending is not None:
-            found.append(pending)
-    return found
+            waits.append(pending)
+    return waits

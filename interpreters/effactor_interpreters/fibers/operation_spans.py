@@ -14,27 +14,32 @@ from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, SUSPENDED, Op
 from effactor_interpreters.fibers.spans import CurrentSpan
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from effactor_interpreters.fibers.spans import Tracer
 
 
-_SPANNED: Final[dict[type[Any], Callable[[Any], tuple[str, str]]]] = {
-    Ask: lambda it: (f"ask {class_of(it.message).__name__}", "CLIENT"),
-    AskEphemeral: lambda it: (f"ask {name_of_function(it.actor)}", "CLIENT"),
-    Call: lambda it: (f"call {name_of_function(it.function)}", "INTERNAL"),
-    Publish: lambda it: (f"publish {it.topic.name}", "PRODUCER"),
-}
+_OPERATIONS_WITH_SPANS: Final = (Ask, AskEphemeral, Call, Publish)
+
+
+def _begin_span(tracer: Tracer, operation: Any) -> CurrentSpan:
+    step = current_key.get()
+    operation_class = class_of(operation)
+    if operation_class is Ask:
+        name = f"ask {class_of(operation.message).__name__}"
+        return CurrentSpan(tracer, name, "CLIENT", actor=operation.ref.path, step=step)
+    if operation_class is AskEphemeral:
+        return CurrentSpan(tracer, f"ask {name_of_function(operation.actor)}", "CLIENT", step=step)
+    if operation_class is Call:
+        return CurrentSpan(tracer, f"call {name_of_function(operation.function)}", step=step)
+    return CurrentSpan(tracer, f"publish {operation.topic.name}", "PRODUCER", step=step)
 
 
 def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], Any]:
     """Return a table whose asks, calls and publications have spans."""
 
-    def perform(operation: Any, fiber: CarryingFiber) -> Any:
-        actor = operation.ref.path if (kind := class_of(operation)) is Ask else None
-        span = CurrentSpan(tracer, *_SPANNED[kind](operation), actor=actor, step=current_key.get())
+    def perform(operation: object, fiber: CarryingFiber) -> object:
+        span = _begin_span(tracer, operation)
         try:
-            result = table[kind](operation, fiber)
+            result = table[type(operation)](operation, fiber)
         except OperationFailed as failure:
             span.end(FAILURE, failure.error)
             raise
@@ -47,4 +52,4 @@ def with_spans(table: dict[type[Any], Any], tracer: Tracer) -> dict[type[Any], A
             span.end()
         return result
 
-    return table | dict.fromkeys(_SPANNED, perform)
+    return table | dict.fromkeys(_OPERATIONS_WITH_SPANS, perform)

@@ -6,21 +6,21 @@ from typing import Any, Final
 
 from typing_extensions import override
 
-# Kinds of outcomes while they travel down the frames.
+# The kinds of outcomes that pass through the frames of a fiber. They are plain integers, because
+# the engine compares them at each step, and to look up a member of an enum is slower.
 SUCCESS: Final = 0
 FAILURE: Final = 1
 DEFECT: Final = 2
 INTERRUPT: Final = 3
-EVALUATE: Final = 4  # none yet: there is a program to evaluate first
+EVALUATE: Final = 4  # no outcome yet: the value is a program to evaluate first
 GIVEN: Final = 5  # an outcome that is taken back if an interrupt comes first
 FORKED: Final = 6  # as `EVALUATE`, before the first turn of a fork
 
 FUEL: Final = 4096
-"""Nodes that a fiber evaluates before its interpreter is asked whether to go on."""
+"""The number of nodes that a fiber evaluates before it asks its owner whether others must run."""
 
-
-NAMES: Final = 32
-"""Names that a fiber keeps: a program that calls itself may be inside thousands."""
+MAX_NAMES: Final = 32
+"""How many names of `named` programs a fiber keeps. A recursive program may be inside thousands."""
 
 
 class Marker:
@@ -44,19 +44,23 @@ LATER: Final[Any] = Marker("LATER")
 
 
 class AtOnce:
-    """In an interpreter's table: runs a branch that is an `AskEphemeral`, without a fiber.
+    """The key in an interpreter's table for running an `AskEphemeral` branch without a fiber.
 
-    Such branches are many and short, and a fiber would cost more than what it runs. The
-    function takes the node, the owner, the fiber that waits for the branch, and that fiber again
-    as the branch's parent. It returns a tuple of the result alone; a fiber that goes on with the
-    branch; `LATER`; or None if the branch needs a fiber from the start.
+    Such branches are many and short, and a fiber would cost more than the ask. The function takes
+    the node, the owner, the fiber that waits for the branch, and that fiber again as the branch's
+    parent. It returns one of these:
+
+    * a tuple with the result as its only item, if the branch has ended;
+    * a fiber that continues the branch, if it waits;
+    * `LATER`, if others must run first;
+    * None, if the branch needs a fiber from its start.
     """
 
 
 class OperationFailed(Exception):  # a signal to the engine, not an error
     """Raised by an operation's function to make the operation fail with *error*."""
 
-    def __init__(self, error: Any) -> None:
+    def __init__(self, error: object) -> None:
         super().__init__(error)
         self.error = error
 
@@ -70,12 +74,12 @@ class Abandoned(BaseException):
 
 
 FATAL: Final = (KeyboardInterrupt, SystemExit, GeneratorExit, Abandoned)
-"""Exceptions that end the process, or the frame, and not only what raised them."""
+"""Exceptions that no program may catch. They end the fiber at once, and reach its caller."""
 
 
 class Interruption(BaseException):
     """What an interrupted do-block sees raised at its `yield from`.
 
     Like asyncio's CancelledError it is no Exception, so that `except Exception`
-    does not swallow it; a block that does swallow it ends all the same.
+    does not swallow it; a block that does swallow it ends anyway.
     """

@@ -8,7 +8,7 @@ from functools import cache
 from gc import get_referents
 from pathlib import Path
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import effactor
 import effactor_interpreters
@@ -20,27 +20,48 @@ if TYPE_CHECKING:
 OWN_FOLDERS: Final = tuple(
     str(Path(file).parent) + os.sep for file in (effactor.__file__, effactor_interpreters.__file__)
 )
-"""Where the files of effactor's own code are: people want to see theirs."""
+"""The folders of effactor's own code. Reports leave their frames out, and show the user's."""
 
 
 _STDLIB: Final = sysconfig.get_paths()["stdlib"]
-_FRAMES: Final[dict[type[Any], tuple[str, str]]] = {
-    CoroutineType: ("cr_frame", "cr_await"),
-    GeneratorType: ("gi_frame", "gi_yieldfrom"),
-    AsyncGeneratorType: ("ag_frame", "ag_await"),
+
+
+class _FrameAttributes(NamedTuple):
+    """The names of two attributes of a coroutine or generator."""
+
+    frame: str
+    awaited: str
+
+
+_FRAME_ATTRIBUTES: Final[dict[type[Any], _FrameAttributes]] = {
+    CoroutineType: _FrameAttributes("cr_frame", "cr_await"),
+    GeneratorType: _FrameAttributes("gi_frame", "gi_yieldfrom"),
+    AsyncGeneratorType: _FrameAttributes("ag_frame", "ag_await"),
 }
 
 
-def frames_of(suspended: Any) -> Iterator[FrameType]:
+def frames_of(suspended: object) -> Iterator[FrameType]:
     """List the frames of a coroutine or generator that has yielded, the innermost last."""
     while suspended is not None:
-        frame_of, awaited_by = _FRAMES.get(suspended.__class__, _FRAMES[CoroutineType])
-        frame, inner = getattr(suspended, frame_of, None), getattr(suspended, awaited_by, None)
-        if frame is not None:
+        attributes = _FRAME_ATTRIBUTES.get(suspended.__class__, _FRAME_ATTRIBUTES[CoroutineType])
+        frame: FrameType | None = getattr(suspended, attributes.frame, None)
+        if frame is None:
+            suspended = _wrapped_by(suspended)
+        else:
+            awaited = getattr(suspended, attributes.awaited, None)
             yield frame
-        else:  # `async for` and `__await__` wrap what has one
-            inner = next((each for each in get_referents(suspended) if type(each) in _FRAMES), None)
-        suspended = inner
+            suspended = awaited
+
+
+def _wrapped_by(wrapper: object) -> object:
+    """Find the coroutine or generator inside of what `async for` or `__await__` has made.
+
+    These wrappers have no attribute for it, so only the garbage collector knows it.
+    """
+    for referent in get_referents(wrapper):
+        if type(referent) in _FRAME_ATTRIBUTES:
+            return referent
+    return None
 
 
 def is_machinery(file: str) -> bool:

@@ -30,9 +30,10 @@ class Tracer:
         from opentelemetry import context, propagate, trace
 
         self.api: Final[Any] = trace
-        self.made: Final[Any] = trace.get_tracer("effactor", tracer_provider=provider)
-        self.blank: Final[Any] = context.Context()
-        self.variable: Final[Any] = Context().run(context.attach, self.blank).var
+        self.spans: Final[Any] = trace.get_tracer("effactor", tracer_provider=provider)
+        self.empty_context: Final[Any] = context.Context()
+        # OpenTelemetry keeps its variable private, but the token of an `attach` refers to it.
+        self.variable: Final[Any] = Context().run(context.attach, self.empty_context).var
         self.propagate: Final[Any] = propagate
 
 
@@ -41,14 +42,17 @@ class CurrentSpan:
     """A span that is the current one from its start to its end."""
 
     def __init__(
-        self, tracer: Tracer, name: str, kind: str = "INTERNAL", parent: Any = None, **facts: Any
+        self, tracer: Tracer, name: str, kind: str = "INTERNAL", parent: Any = None, **facts: object
     ) -> None:
-        """Begin as a child of *parent*, or of the current span. *facts* are attributes, or None."""
-        self._api, self._variable = tracer.api, tracer.variable
+        """Begin as a child of *parent*, or of the current span. *facts* of None are left out."""
+        self._api = tracer.api
+        self._variable = tracer.variable
         self._outer = self._variable.get()
-        self._inner = parent = self._outer if parent is None else parent
-        attributes = {f"effactor.{key}": it for key, it in facts.items() if it is not None}
-        self._span = tracer.made.start_span(name, parent, self._api.SpanKind[kind], attributes)
+        if parent is None:
+            parent = self._outer
+        self._inner = parent
+        attributes = {f"effactor.{key}": fact for key, fact in facts.items() if fact is not None}
+        self._span = tracer.spans.start_span(name, parent, self._api.SpanKind[kind], attributes)
         if self._span.get_span_context().is_valid:  # without an SDK, the trace only passes through
             self._inner = self._api.set_span_in_context(self._span, parent)
         self.enter()
@@ -57,9 +61,10 @@ class CurrentSpan:
         """Become the current span of this task."""
         self._variable.set(self._inner)
 
-    def end(self, kind: int = SUCCESS, error: Any = None, outcome: str = "") -> None:
-        """End. Of the failures, only timeouts and asks without a reply are errors."""
-        if outcome := outcome or _OUTCOMES.get(kind, ""):
+    def end(self, kind: int = SUCCESS, error: object = None, outcome: str = "") -> None:
+        """End the span. Of the failures, only timeouts and asks without a reply are errors."""
+        outcome = outcome or _OUTCOMES.get(kind, "")
+        if outcome:
             self._span.set_attribute("effactor.outcome", outcome)
         if kind in {FAILURE, DEFECT} and self._span.is_recording():
             self._span.set_attribute("error.type", type(error).__name__)

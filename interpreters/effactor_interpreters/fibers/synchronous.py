@@ -2,8 +2,8 @@
 
 `ENGINE` has the nodes that mean the same in every interpreter, such as `gather` and `fork`.
 
-Fibers that can go on do so in the order they were woken; when none can, the clock
-jumps to the next timer. So a program runs to its end on the caller's stack.
+Ready fibers run in the order in which they were woken. When none is ready, the clock jumps to the
+next timer. So a program runs to its end on the caller's stack.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Any, Final, Never, overload
+from typing import Any, Final, Never, cast, overload
 
 from effactor._quoting import quoted
 from effactor.errors import Deadlock, Failed, HandlerFailed
@@ -22,7 +22,7 @@ from effactor.programs._again import Again, in_rounds
 from effactor.programs._effects import Perform, is_effect_class
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
-from effactor.programs._program import Handle, Program
+from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import a_program
 from effactor.programs._typevars import A
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
@@ -44,7 +44,7 @@ ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
 
 
 SECOND: Final = 1_000_000_000
-"""Nanoseconds: sums of them are exact, as sums of floats are not."""
+"""A second in nanoseconds. Sums of integers are exact, while sums of floats are not."""
 
 EPOCH: Final = datetime(2000, 1, 1, tzinfo=UTC)
 """The time of day at which virtual clocks begin."""
@@ -70,10 +70,10 @@ class VirtualOwner:
         self.nanoseconds: int = 0  # since the run began
         self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
-        self._timers: list[tuple[int, int, SynchronousTimer]] = []  # by time, then as they were set
-        self._set = 0
+        self._timers: list[tuple[int, int, SynchronousTimer]] = []  # a heap: by time, then by age
+        self._timers_made = 0
 
-    def run(self, fiber: Fiber, program: Program[Any, Any, Any]) -> Exit[Any, Any]:
+    def run(self, fiber: Fiber, program: AnyProgram) -> Exit[Any, Any]:
         """Run a program to its end, by a new fiber of this owner.
 
         Raises:
@@ -83,7 +83,7 @@ class VirtualOwner:
             self.run_first(fiber, program)
             self.run_ready()
             while fiber.outcome is None:
-                if self._fire():
+                if self._fire_next_timer():
                     self.run_ready()
                 else:
                     pending = fiber.pending
@@ -94,11 +94,12 @@ class VirtualOwner:
             fiber.abandon()
 
     def run_ready(self) -> None:
-        """Run what can go on, until nothing can."""
+        """Run fibers until none is ready."""
         while self._ready:
             self.run_fiber(self._ready.popleft())
 
-    def _fire(self) -> bool:
+    def _fire_next_timer(self) -> bool:
+        """Advance the clock to the next timer, and fire it. Return False if there is none."""
         while self._timers:
             when, _, timer = heapq.heappop(self._timers)
             if timer.callback is not None:
@@ -107,22 +108,22 @@ class VirtualOwner:
                 return True
         return False
 
-    def run_first(self, fiber: Fiber, program: Program[Any, Any, Any]) -> None:
+    def run_first(self, fiber: Fiber, program: AnyProgram) -> None:
         """Run the first turn of the program's fiber."""
         fiber.start(program)
 
     def stuck(self, deadlock: Deadlock) -> Never:
-        """Give up."""
+        """End the run, because its program can never continue."""
         raise deadlock
 
     # ------------------------------------------------------------ owner of fibers
 
     def wake(self, fiber: Fiber) -> None:
-        """Let the fiber go on soon."""
+        """Let the fiber continue soon."""
         self._ready.append(fiber)
 
     def run_fiber(self, fiber: Fiber) -> None:
-        """Let the fiber go on now."""
+        """Let the fiber continue now."""
         fiber.turn()
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
@@ -140,11 +141,12 @@ class VirtualOwner:
         self, seconds: float, callback: Callable[[], None], _what: str
     ) -> SynchronousTimer:
         """Call *callback* after *seconds* of `clock`; *_what* names the timer in reports."""
-        self._set += 1
+        self._timers_made += 1
+        # The whole seconds are multiplied as an integer, because a float would lose nanoseconds.
         whole = int(seconds)
         when = self.nanoseconds + whole * SECOND + round((seconds - whole) * SECOND)
         timer = SynchronousTimer(callback)
-        heapq.heappush(self._timers, (when, self._set, timer))
+        heapq.heappush(self._timers, (when, self._timers_made, timer))
         return timer
 
 
@@ -156,7 +158,7 @@ def without_fibers(
     def adapted(answer: Callable[[Any], Any]) -> Callable[[Any, Fiber], Any]:
         return lambda operation, _fiber: answer(operation)
 
-    return {**ENGINE, **{cls: adapted(answer) for cls, answer in table.items()}}
+    return ENGINE | {cls: adapted(answer) for cls, answer in table.items()}
 
 
 def answer_of(outcome: Exit[A, Any]) -> A:
@@ -170,26 +172,28 @@ def answer_of(outcome: Exit[A, Any]) -> A:
     if isinstance(outcome, FailedWith):
         raise as_exception(outcome.error)
     if isinstance(outcome, Died):
-        raise _heard(outcome.defect)
+        raise _without_cancellation(outcome.defect)
     raise CancelledError
 
 
 def as_exception(failure: object) -> BaseException:
     """Return what `run_free` raises for a failure.
 
-    That is what the handler raised, if that is what failed; the failure itself if it is an
-    exception; else `Failed`.
+    For a `HandlerFailed` it is the handler's own exception. For any other exception it is the
+    failure itself, and for all other values `Failed`.
     """
     if isinstance(failure, HandlerFailed) and not isinstance(failure.cause, CancelledError):
         note_path(failure.cause, failure)
         return failure.cause
-    return _heard(failure) if isinstance(failure, BaseException) else Failed(failure)
+    if isinstance(failure, BaseException):
+        return _without_cancellation(failure)
+    return Failed(failure)
 
 
-def _heard(error: BaseException) -> BaseException:
+def _without_cancellation(error: BaseException) -> BaseException:
     """Return `Failed` for a CancelledError, which would look as if the caller were cancelled.
 
-    A task group, for one, would take no notice of it.
+    A task group, for example, would ignore it.
     """
     if not isinstance(error, CancelledError):
         return error
@@ -232,8 +236,14 @@ def run_free(
         if not is_effect_class(cls):
             what = "run_free: handlers maps classes of effects to functions"
             raise TypeError(f"{what}, got the key {quoted(cls)}")
-        (operations if issubclass(cls, Operation) else effects)[cls] = function
-    handled: Program[A, Any, Any] = Handle(program, tuple(effects.items())) if effects else program
+        if issubclass(cls, Operation):
+            operations[cls] = function
+        else:
+            effects[cls] = function
+    if effects:
+        program = Handle(program, tuple(effects.items()))
     owner = VirtualOwner()
-    result: Any = answer_of(owner.run(Fiber(without_fibers(operations), owner), handled))
-    return run_free(in_rounds(result.program), handlers) if type(result) is Again else result  # type: ignore[no-any-return]
+    result = answer_of(owner.run(Fiber(without_fibers(operations), owner), program))
+    if type(result) is Again:
+        result = run_free(in_rounds(result.program), handlers)
+    return cast("A", result)

@@ -42,22 +42,22 @@ MUTANTS = [
         "a finaliser is skipped on an interrupt",
         "resources",
         ENGINE + "frames",
-        "elif tag == ENSURE or (tag == ON_INTERRUPT and kind == INTERRUPT):",
-        "elif (tag == ENSURE) != (kind == INTERRUPT) and tag in {ENSURE, ON_INTERRUPT}:",
+        "frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT)",
+        "frame_kind == (ON_INTERRUPT if kind == INTERRUPT else ENSURE)",
     ),
     Mutant(
         "a finaliser is skipped after success",
         "resources",
         ENGINE + "frames",
-        "return EVALUATE, payload, _finalising(fiber, SUCCESS, v, frames)",
-        "return EVALUATE, Pure(None), _finalising(fiber, SUCCESS, v, frames)",
+        "return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)",
+        "return EVALUATE, Pure(None), _finalizing(fiber, SUCCESS, value, frames)",
     ),
     Mutant(
         "a finaliser runs twice after a bad end",
         "resources",
         ENGINE + "frames",
-        "fiber.frames = _finalising(fiber, kind, error, frames)\n                return payload",
-        "fiber.frames = (ENSURE, payload, _finalising(fiber, kind, error, frames))\n"
+        "fiber.frames = _finalizing(fiber, kind, error, frames)\n                return payload",
+        "fiber.frames = (ENSURE, payload, _finalizing(fiber, kind, error, frames))\n"
         "                return payload",
     ),
     Mutant(
@@ -72,7 +72,7 @@ MUTANTS = [
         "functor",
         ENGINE + "frames",
         "elif kind == FAILURE:\n                recovery",
-        "elif kind in {FAILURE, DEFECT} and tag != EXIT:\n                recovery",
+        "elif kind in {FAILURE, DEFECT} and frame_kind != EXIT:\n                recovery",
     ),
     Mutant(
         "attempt answers defects",
@@ -80,7 +80,7 @@ MUTANTS = [
         ENGINE + "frames",
         "            elif kind == DEFECT:\n",
         "            elif kind == DEFECT:\n"
-        "                if tag == ATTEMPT:\n"
+        "                if frame_kind == ATTEMPT:\n"
         "                    fiber.frames = frames\n"
         "                    return Pure(Failure(error))\n",
     ),
@@ -88,15 +88,15 @@ MUTANTS = [
         "catch does not look at the class",
         "errors",
         ENGINE + "frames",
-        "if tag == CATCH and is_one_of(error, payload[0]):",
-        "if tag == CATCH:",
+        "if frame_kind == CATCH and is_one_of(error, payload.classes):",
+        "if frame_kind == CATCH:",
     ),
     Mutant(
         "lash gets answers too",
         "functor",
         ENGINE + "frames",
-        "(LASH, p.function, frames)",
-        "(LASH, p.function, (0, p.function, frames))",
+        "(LASH, node.function, frames)",
+        "(LASH, node.function, (0, node.function, frames))",
     ),
     Mutant(
         "a handler stays in force after its program has answered",
@@ -109,8 +109,8 @@ MUTANTS = [
         "a handler stays in force after its program has failed",
         "monad",
         ENGINE + "frames",
-        "elif tag == EFFECTS:\n                fiber.effects = payload",
-        "elif tag == EFFECTS:\n                pass",
+        "elif frame_kind == EFFECTS:\n                fiber.effects = payload",
+        "elif frame_kind == EFFECTS:\n                pass",
     ),
     Mutant(
         "the end of an inner uninterruptible program ends the outer one",
@@ -123,8 +123,8 @@ MUTANTS = [
         "an acquisition can be interrupted",
         "resources",
         ENGINE + "frames",
-        "return p.acquire, (ACQUIRE, p, frames)",
-        "fiber.masked -= 1\n    return p.acquire, (ACQUIRE, p, frames)",
+        "return node.acquire, (ACQUIRE, node, frames)",
+        "fiber.masked -= 1\n    return node.acquire, (ACQUIRE, node, frames)",
     ),
     Mutant(
         "a scope is not closed after a bad end",
@@ -138,28 +138,29 @@ MUTANTS = [
         "map calls its function twice",
         "functor",
         ENGINE + "fiber",
-        "if kind == MAP:\n                            v = payload(v)",
-        "if kind == MAP:\n                            v = payload(payload(v))",
+        "if kind == MAP:\n                            value = payload(value)",
+        "if kind == MAP:\n                            value = payload(payload(value))",
     ),
     Mutant(
         "a second run of a block resumes the first one's generator",
         "interpreter",
         ENGINE + "fiber",
-        "p.function.function(*p.args, **p.kwargs)",
-        "p.function.function.__dict__.setdefault(p, p.function.function(*p.args, **p.kwargs))",
+        "node.function.function(*node.args, **node.kwargs)",
+        "node.function.function.__dict__.setdefault("
+        "node, node.function.function(*node.args, **node.kwargs))",
     ),
     Mutant(
         "a failure that passes through finally becomes a defect",
         "resources",
         ENGINE + "frames",
-        "fiber.mark(raised)",
+        "fiber.mark_as_failure(raised)",
         "pass",
     ),
     Mutant(
         "what a loser was given is lost",
         "concurrency: an interrupted get does not lose the item of the queue",
         ENGINE + "fiber",
-        "if kind == GIVEN:\n                value[2]()\n",
+        "if kind == GIVEN:\n                value.take_back()\n",
         "if kind == GIVEN:\n                pass\n",
     ),
     Mutant(
@@ -173,8 +174,8 @@ MUTANTS = [
         "what a handler performs is not left to those further out",
         "monad",
         ENGINE + "fiber",
-        "inside, self.effects = self.effects, outer",
-        "inside, self.effects = outer, outer",
+        "frames = (EFFECTS, self.effects, frames)",
+        "frames = (EFFECTS, replacement.handlers, frames)",
     ),
     # ------------------------------------------------------------ groups
     Mutant(
@@ -188,8 +189,8 @@ MUTANTS = [
         "losers are not awaited",
         "resources: a nested uninterruptible section does not end the outer section",
         ENGINE + "parallel",
-        "if self.running or self.leaving or self._is_turning:",
-        "if self._is_turning or (self.decided is None and self.running):",
+        "if self.running or self.leaving or self._is_in_turn:",
+        "if self._is_in_turn or (self.decided is None and self.running):",
     ),
     Mutant(
         "results are in order of completion",
@@ -202,8 +203,8 @@ MUTANTS = [
         "the limit of concurrency is ignored",
         "concurrency: gather never runs more programs than its limit",
         ENGINE + "parallel",
-        "while len(self.running) < self._limit:",
-        "while True:",
+        "if len(self.running) >= self._limit:",
+        "if False:",
     ),
     Mutant(
         "the defect of a loser is lost",
@@ -217,7 +218,7 @@ MUTANTS = [
         "a timeout does not interrupt",
         "concurrency: a timeout interrupts the program and then fails",
         ENGINE + "timeouts",
-        "self.branch.interrupt()",
+        "self.child.interrupt()",
         "self._ended(FailedWith(None))",
     ),
     Mutant(
@@ -253,8 +254,8 @@ MUTANTS = [
         "a delay is not waited for",
         "schedules",
         "effactor.programs._retries_and_timeouts",
-        "if sleep.seconds > 0 else program",
-        "if sleep.seconds > 1 else program",
+        "if sleep.seconds > 0:",
+        "if sleep.seconds > 1:",
     ),
     Mutant(
         "tap changes the answer",
@@ -267,8 +268,8 @@ MUTANTS = [
         "pickle mixes up the parts",
         "values",
         "effactor.programs._structure",
-        "lambda v: nodes[v.index] if type(v) is Child else v",
-        "lambda v: nodes[0] if type(v) is Child else v",
+        "return nodes[leaf.index] if",
+        "return nodes[0] if",
     ),
 ]
 
