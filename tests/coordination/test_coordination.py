@@ -57,7 +57,7 @@ def started(system: ActorSystem, value: Program[Any, Any]) -> asyncio.Future[Any
 
 
 async def rest(system: ActorSystem) -> None:
-    """Let everything go on that can without time passing."""
+    """Let everything continue that can without time passing."""
     await system.run_free(free_sleep(0.001))
 
 
@@ -79,7 +79,7 @@ def finished(world: World, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async with asyncio.timeout(10_000):
             return await body(system)
 
-    # A simulation notices by itself that nothing can go on.
+    # A simulation notices by itself that nothing can continue.
     return world.run(body if world.name.startswith("simulated") else in_time)
 
 
@@ -129,7 +129,8 @@ def test_a_deferred_fails_for_everybody_who_gets_it(world: World) -> None:
 def test_an_interrupted_waiter_of_a_deferred_is_forgotten(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         ready: Deferred[int] = Deferred()
-        one, other = started(system, ready.get()), started(system, ready.get())
+        one = started(system, ready.get())
+        other = started(system, ready.get())
         await rest(system)
         one.cancel()
         assert await cancelled(one)
@@ -282,7 +283,8 @@ def test_one_done_too_many_is_a_defect_that_says_so(world: World, before: int) -
 def test_an_interrupted_getter_leaves_its_items_to_others(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         queue: Queue[int] = Queue()
-        one, other = started(system, queue.get()), started(system, queue.get())
+        one = started(system, queue.get())
+        other = started(system, queue.get())
         await rest(system)
         one.cancel()
         assert await cancelled(one)
@@ -298,7 +300,7 @@ def test_an_item_handed_to_an_interrupted_getter_goes_to_the_next_one(world: Wor
         other = started(system, free_sleep(0.5).then(queue.get()))
         one = started(system, queue.get())
         await rest(system)
-        await system.run_free(queue.put(1))  # it is handed over, and `one` has yet to go on
+        await system.run_free(queue.put(1))  # it is handed over, and `one` has yet to continue
         assert await system.run_free(queue.size()) == 0
         interrupt_latest(system)
         assert await cancelled(one)
@@ -313,7 +315,8 @@ def test_an_item_handed_to_an_interrupted_getter_goes_to_the_next_one(world: Wor
 def test_an_interrupted_getter_hands_on_to_one_who_waits_behind_it(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         queue: Queue[int] = Queue()
-        one, other = started(system, queue.get()), started(system, queue.get())
+        one = started(system, queue.get())
+        other = started(system, queue.get())
         await rest(system)
         first = next(iter(system_of(system).runs)).fiber
         await system.run_free(queue.put(1))
@@ -348,7 +351,7 @@ def test_a_putter_that_was_let_in_and_interrupted_has_put_nothing(world: World) 
         fiber = next(reversed(system_of(system).runs)).fiber
         other = started(system, queue.put(2))
         await rest(system)
-        await system.run_free(queue.get())  # lets `one` in, which has yet to go on
+        await system.run_free(queue.get())  # lets `one` in, which has yet to continue
         fiber.interrupt()
         assert await cancelled(one)
         await other

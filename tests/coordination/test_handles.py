@@ -17,7 +17,8 @@ HANDLES: list[Any] = [Queue(), Deferred(), Semaphore(1)]
 
 @pytest.mark.parametrize("make", [Queue, Deferred, lambda: Semaphore(1)])
 def test_a_handle_equals_only_itself(make: Any) -> None:
-    one, two = make(), make()
+    one = make()
+    two = make()
     assert one == one  # noqa: PLR0124
     assert one != two
     assert len({one, two}) == 2

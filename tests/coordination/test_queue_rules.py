@@ -40,7 +40,8 @@ class Queues(RuleBasedStateMachine):
 
     @initialize(capacity=st.none() | st.integers(1, 3), by_priority=st.booleans())
     def begin(self, capacity: int | None, by_priority: bool) -> None:
-        self.capacity, self.by_priority = capacity, by_priority
+        self.capacity = capacity
+        self.by_priority = by_priority
         self.tested = QueueRules(capacity, by_priority=by_priority)
 
     def new_waiter(self) -> int:
@@ -63,13 +64,15 @@ class Queues(RuleBasedStateMachine):
         for waiter, given in self.tested.settle():
             if self.getters and self.items:
                 assert given is not None
-                assert (waiter, given.item) == (self.getters.pop(0), self.model_take())
+                assert waiter == self.getters.pop(0)
+                assert given.item == self.model_take()
                 self.got[waiter] = given
             elif self.putters and (self.capacity is None or len(self.items) < self.capacity):
                 first, item, priority = self.putters.pop(0)
                 self.model_put(item, priority)
                 assert given is not None
-                assert (waiter, given.item) == (first, item)
+                assert waiter == first
+                assert given.item == item
                 self.let_in[waiter] = given
             else:
                 assert not self.items
@@ -189,7 +192,8 @@ def test_equal_priorities_leave_in_the_order_they_came() -> None:
 
 def test_items_that_cannot_be_compared_have_priorities_all_the_same() -> None:
     rules: QueueRules[int] = QueueRules(None, by_priority=True)
-    one, two = object(), object()
+    one = object()
+    two = object()
     rules.put(one, 1)
     rules.put(two, 1)
     assert [rules.take().item, rules.take().item] == [one, two]
@@ -199,7 +203,8 @@ def test_two_items_given_back_in_any_order_are_in_their_places_again() -> None:
     rules: QueueRules[int] = QueueRules(None, by_priority=False)
     for name in "abc":
         rules.put(name, 0)
-    a, b = rules.take(), rules.take()
+    a = rules.take()
+    b = rules.take()
     rules.give_back(a)
     rules.give_back(b)
     assert [rules.take().item for _ in range(3)] == ["a", "b", "c"]

@@ -9,7 +9,7 @@ from effactor.coordination._semaphore import SemaphoreRules
 
 
 class Semaphores(RuleBasedStateMachine):
-    """Requests of several sizes, some of which are withdrawn."""
+    """Requests of several sizes, some of which are cancelled."""
 
     def __init__(self) -> None:
         super().__init__()

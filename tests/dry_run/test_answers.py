@@ -174,7 +174,9 @@ def test_any_other_error_is_a_failed_handler(way: Any) -> None:
     error = KeyError("tea")
     found = failed(TEA, {Reserve: way(error)})
     assert isinstance(found, HandlerFailed)
-    assert (found.target, found.message, found.cause) == ("/inventory", Reserve("tea"), error)
+    assert found.target == "/inventory"
+    assert found.message == Reserve("tea")
+    assert found.cause == error
 
 
 def test_a_failure_need_not_be_an_exception() -> None:

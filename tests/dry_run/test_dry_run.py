@@ -207,7 +207,7 @@ def test_a_defect_of_the_program_is_its_outcome() -> None:
     assert isinstance(trace.outcome.defect, ZeroDivisionError)
 
 
-def test_finalisers_and_recoveries_are_followed() -> None:
+def test_finalizers_and_recoveries_are_followed() -> None:
     charge = free_ask(SHELF, Reserve("tea")).ensure(free_tell(SHELF, Release(1)))
     recovered = charge.pipe(catch(NoStock)(lambda _: free_log("info", "sold out")))
     trace = dry_run(recovered, answers={Reserve: NoStock("tea")})
@@ -434,7 +434,11 @@ def test_virtual_actors_are_asked_like_others_and_none_is_started() -> None:
     assert trace.outcome == Succeeded((["tea"], ["tea"]))
     told, asked, streamed = (record for record in trace.records if record.kind in {"tell", "ask"})
     path = VirtualId.of(Cart, "ada").path
-    assert (told.kind, told.target, told.subject) == ("tell", path, Put(1))
-    assert (asked.kind, asked.target) == ("ask", VirtualId.of(Cart, "eu/ada").path)
-    assert (streamed.kind, streamed.target) == ("ask", path)
+    assert told.kind == "tell"
+    assert told.target == path
+    assert told.subject == Put(1)
+    assert asked.kind == "ask"
+    assert asked.target == VirtualId.of(Cart, "eu/ada").path
+    assert streamed.kind == "ask"
+    assert streamed.target == path
     assert not carts.active_count

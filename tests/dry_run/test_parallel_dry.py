@@ -161,12 +161,12 @@ def test_run_free_runs_programs_at_once_on_virtual_time() -> None:
     @program
     def branch(text: str) -> Do[str, Any, Any]:
         yield from perform(Say(text))
-        yield from perform(Say(f"{text} goes on"))
+        yield from perform(Say(f"{text} continues"))
         return text
 
     value: Any = zip_(branch("a"), branch("b"))
     assert run_free(value, handlers) == ("a", "b")
-    assert said == ["a", "a goes on", "b", "b goes on"]
+    assert said == ["a", "a continues", "b", "b continues"]
     assert run_free(race(never(), pure(1))) == 1
     with pytest.raises(Timeout):
         run_free(never().timeout(1_000_000))

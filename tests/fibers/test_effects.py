@@ -207,7 +207,7 @@ def test_an_actor_may_answer_an_effect(world: World) -> None:
     assert isinstance(refused.failure(), Refused)
 
 
-def test_a_handler_is_in_force_in_the_finalisers_of_its_program(world: World) -> None:
+def test_a_handler_is_in_force_in_the_finalizers_of_its_program(world: World) -> None:
     seen: list[str] = []
     value = fail(Refused()).ensure(perform(Sql("last")).map(seen.extend))
     assert isinstance(run(world, handle(Sql)(rows)(value).exit()), FailedWith)
@@ -347,7 +347,7 @@ def test_branches_and_forks_have_the_handlers_of_where_they_begin(world: World) 
     def work() -> Do[Any, Any, Any]:
         fiber = yield from free_sleep(2).then(perform(Count("abc"))).fork()
         found = yield from gather([free_sleep(1).then(perform(Sql("x"))), perform(Sql("y"))])
-        # The fork goes on inside here, and still has the handlers of where it began.
+        # The fork continues inside here, and still has the handlers of where it began.
         joined = yield from handle(Count)(lambda _: -1)(fiber.join())
         number = yield from count()
         return found, joined, number

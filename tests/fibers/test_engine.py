@@ -171,7 +171,7 @@ def test_a_stop_iteration_from_an_operation_does_not_end_the_block() -> None:
     @program
     def one() -> Do[str]:
         yield from free_random()
-        return "went on"
+        return "continued"
 
     with pytest.raises(RuntimeError, match="StopIteration"):
         run_free(one(), {operations.Random: stops})

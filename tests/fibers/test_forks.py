@@ -77,7 +77,7 @@ def run(world: World, value: Any) -> Any:
 # ------------------------------------------------------------ handles
 
 
-def test_a_fork_runs_beside_what_goes_on(world: World) -> None:
+def test_a_fork_runs_beside_what_continues(world: World) -> None:
     @program
     def work() -> Do[Any]:
         fiber = yield from after(2, "fork").fork()
@@ -123,7 +123,7 @@ def test_a_defect_of_a_fork_is_the_joiners(world: World) -> None:
     assert str(run(world, work()).defect) == "fork"
 
 
-def test_interrupt_waits_for_the_finalisers_and_answers_the_exit(world: World) -> None:
+def test_interrupt_waits_for_the_finalizers_and_answers_the_exit(world: World) -> None:
     @program
     def work() -> Do[Any]:
         slow = yield from never().ensure(after(2, "ensured")).fork()
@@ -133,7 +133,7 @@ def test_interrupt_waits_for_the_finalisers_and_answers_the_exit(world: World) -
         exits: list[Any] = []
         for fiber in (slow, done, firm):
             exits.append((yield from fiber.interrupt()))
-            log.append("went on")
+            log.append("continued")
         exits.append((yield from slow.interrupt()))
         exits.append((yield from slow.wait()))
         return exits
@@ -141,7 +141,7 @@ def test_interrupt_waits_for_the_finalisers_and_answers_the_exit(world: World) -
     stopped = Interrupted()
     answer = [stopped, Succeeded(3), stopped, stopped, stopped]
     assert run(world, work()) == Succeeded(answer)
-    assert log == ["ensured", "went on", "went on", "firm", "went on"]
+    assert log == ["ensured", "continued", "continued", "firm", "continued"]
 
 
 def test_a_fork_that_is_interrupted_before_its_first_turn_never_begins(world: World) -> None:
@@ -264,7 +264,7 @@ def test_a_joiner_that_is_interrupted_leaves_the_outcome_to_others(
 
 
 # What follows needs an interrupt after something was handed to a fiber, and before that
-# goes on with it. Whoever waits for a deferred goes on before those who are woken later
+# continues with it. Whoever waits for a deferred continues before those who are woken later
 # in the turn that completes it.
 
 
@@ -390,7 +390,7 @@ def test_what_an_interrupted_joiner_has_not_seen_is_logged_where_the_scope_is_ov
         yield from free_sleep(2)
         joiner = yield from fibers[0].join().fork()
         yield from free_sleep(1)
-        # The joiner is told how the fork ended, and before it goes on this is next.
+        # The joiner is told how the fork ended, and before it continues this is next.
         yield from gate.get().then(joiner.interrupt()).fork()
         yield from free_sleep(1)
         yield from gate.succeed(None)
@@ -414,7 +414,8 @@ def test_a_failure_that_nobody_joined_is_logged(
 
 @pytest.mark.parametrize("end", [pure(1), fail("no"), die("main")])
 def test_a_defect_that_nobody_joined_is_the_scopes(world: World, end: Any) -> None:
-    one, two = die("one").fork(), free_sleep(1).then(die("two")).fork()
+    one = die("one").fork()
+    two = free_sleep(1).then(die("two")).fork()
     assert str(run(world, scoped(one.then(free_sleep(1)).then(end))).defect) == "one"
     defect: Any = run(world, scoped(one.then(two).then(free_sleep(2)).then(end))).defect
     assert type(defect) is ExceptionGroup
@@ -428,8 +429,8 @@ def test_a_defect_that_was_seen_is_nobody_elses(world: World) -> None:
 
 
 def test_a_fork_that_dies_at_the_end_of_its_scope_is_not_lost(world: World) -> None:
-    value = scoped(never().ensure(die("finaliser")).fork().then(free_sleep(1)))
-    assert str(run(world, value).defect) == "finaliser"
+    value = scoped(never().ensure(die("finalizer")).fork().then(free_sleep(1)))
+    assert str(run(world, value).defect) == "finalizer"
 
 
 def test_forks_of_forks_end_from_the_inside(world: World) -> None:
@@ -633,7 +634,7 @@ def test_a_fork_ends_with_the_handler_that_started_it(world: World) -> None:
 
 @program
 def insistent(name: str) -> Do[None]:
-    """Wait for ever, with a finaliser inside of another that both perform effects."""
+    """Wait forever, with a finalizer inside of another that both perform effects."""
     try:
         try:
             try:
@@ -704,7 +705,7 @@ def test_a_deadlock_of_forks_that_wait_for_each_other_or_in_a_long_chain_is_told
 
 
 class Crashing(Actor[str]):
-    """It has forks and finalisers when it crashes."""
+    """It has forks and finalizers when it crashes."""
 
     @handler
     @program
@@ -714,7 +715,7 @@ class Crashing(Actor[str]):
         return message
 
 
-def test_a_crash_runs_no_finaliser_of_forks() -> None:
+def test_a_crash_runs_no_finalizer_of_forks() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Crashing, "a")
         ask = free_ask(ref, "x").exit()

@@ -1,4 +1,4 @@
-"""What programs at once mean, in every world: order, ends, losers, finalisers, depth."""
+"""What programs at once mean, in every world: order, ends, losers, finalizers, depth."""
 
 # Tests look at ends of any type: what isinstance leaves of a generic class has no type
 # arguments, and neither have the parameters of lambdas given to programs of type Any.
@@ -117,12 +117,12 @@ def test_branches_begin_in_order_and_each_runs_until_it_first_waits(
     @program
     def branch(n: int) -> Do[int]:
         yield from say(f"{n} begins")
-        yield from say(f"{n} goes on")
+        yield from say(f"{n} continues")
         yield from free_sleep(1)
         return n
 
     run(world, several(branch(1), branch(2))[name])
-    assert log == ["1 begins", "1 goes on", "2 begins", "2 goes on"]
+    assert log == ["1 begins", "1 continues", "2 begins", "2 continues"]
 
 
 def test_results_are_in_the_order_written_whichever_came_first(world: World) -> None:
@@ -177,10 +177,12 @@ def test_never_more_than_the_limit_run_at_a_time_and_all_that_may_do(
         return timed_work.then(pure(n))
 
     assert run(world, traverse(range(20), branch, limit)) == Succeeded(list(range(20)))
-    assert (now, most) == (0, min(limit, 20))
+    assert now == 0
+    assert most == min(limit, 20)
     most = 0
     run(world, gather([branch(n) for n in range(20)], concurrency=limit, mode="collect"))
-    assert (now, most) == (0, min(limit, 20))
+    assert now == 0
+    assert most == min(limit, 20)
 
 
 def test_with_a_limit_of_one_each_begins_when_the_one_before_has_ended(world: World) -> None:
@@ -297,7 +299,9 @@ def test_first_success_waits_past_failures_and_keeps_them_all(world: World) -> N
     assert isinstance(outcome, FailedWith)
     error = outcome.error
     assert isinstance(error, BranchesFailed)
-    assert (error.needed, error.of, len(error.failures)) == (1, 2, 2)
+    assert error.needed == 1
+    assert error.of == 2
+    assert len(error.failures) == 2
     assert error.failures[0] == "a"
     assert str(error) == "2 of 2 programs failed, but 1 must succeed: str: a; Lost: b"
 
@@ -345,14 +349,16 @@ def test_a_race_with_never_is_the_program(world: World) -> None:
 
 
 def test_branches_failed_is_a_group_of_exceptions_that_pickles() -> None:
-    key, value = KeyError("k"), ValueError("v")
+    key = KeyError("k")
+    value = ValueError("v")
     error = BranchesFailed(2, 4, (key, "text", value))
     assert isinstance(error, ExceptionGroup)
     assert error.failures == (key, "text", value)
     assert [type(e) for e in error.exceptions] == [KeyError, Failed, ValueError]
     restored = pickle.loads(pickle.dumps(error))
     assert type(restored) is BranchesFailed
-    assert (str(restored), restored.of) == (str(error), 4)
+    assert str(restored) == str(error)
+    assert restored.of == 4
     assert restored.failures[1] == "text"
     matched, rest = error.split(KeyError)
     assert matched is not None
@@ -401,7 +407,7 @@ def dies_in_finally(error: BaseException) -> Do[None]:
 
 
 DYING: list[tuple[str, Callable[[BaseException], Program[Any, Any]]]] = [
-    ("finaliser", lambda error: free_sleep(9).ensure(raises(error))),
+    ("finalizer", lambda error: free_sleep(9).ensure(raises(error))),
     ("masked", lambda error: free_sleep(9).then(raises(error)).uninterruptible()),
     ("block", dies_in_finally),
     ("nested", lambda error: race(free_sleep(9).ensure(raises(error)), free_sleep(9))),
@@ -437,7 +443,7 @@ def test_several_losers_that_die_become_an_exception_group(world: World) -> None
     assert outcome.defect.exceptions == tuple(errors)
 
 
-def test_two_finalisers_of_one_loser_that_die_become_an_exception_group(world: World) -> None:
+def test_two_finalizers_of_one_loser_that_die_become_an_exception_group(world: World) -> None:
     errors = [Lost(1), Lost(2)]
     loser = free_sleep(9).ensure(raises(errors[0])).ensure(raises(errors[1]))
     outcome = run(world, race(after(1, 1), loser))
@@ -447,7 +453,8 @@ def test_two_finalisers_of_one_loser_that_die_become_an_exception_group(world: W
 
 
 def test_a_failure_that_led_to_a_losers_death_is_its_context(world: World) -> None:
-    failure, error = Lost("failure"), Lost("defect")
+    failure = Lost("failure")
+    error = Lost("defect")
     value = gather([after(1, fail(failure)), free_sleep(9).ensure(raises(error))])
     assert run(world, value) == Died(error)
     assert error.__context__ is failure
@@ -572,7 +579,7 @@ def finally_says(text: str) -> Program[Any]:
 
 
 def everything() -> Program[Any, Any]:
-    """All combinators within each other, each branch with a finaliser."""
+    """All combinators within each other, each branch with a finalizer."""
     return gather(
         [
             race(finally_says("race 1"), finally_says("race 2")).ensure(say("race")),
@@ -681,7 +688,7 @@ def test_uninterruptible_branches_run_to_their_end_after_an_interrupt(
             await task
 
     world.run(body)
-    assert log[0] == "a"  # what was inside went on
+    assert log[0] == "a"  # what was inside continued
 
 
 def test_a_race_inside_uninterruptible_still_interrupts_its_losers(world: World) -> None:
@@ -699,9 +706,9 @@ def test_an_uninterruptible_loser_runs_to_its_end(world: World) -> None:
     assert took == pytest.approx(5, abs=0.5)
 
 
-def test_a_finaliser_may_run_programs_at_once(world: World) -> None:
-    finaliser = gather([after(1, "a"), race(after(2, "b"), after(9, "never"))])
-    value = race(free_sleep(99).ensure(finaliser), free_sleep(1))
+def test_a_finalizer_may_run_programs_at_once(world: World) -> None:
+    finalizer = gather([after(1, "a"), race(after(2, "b"), after(9, "never"))])
+    value = race(free_sleep(99).ensure(finalizer), free_sleep(1))
     _, took = timed(world, value)
     assert log == ["a", "b"]
     assert took == pytest.approx(3, abs=0.5)
@@ -797,9 +804,12 @@ class InBranch(Partner):
 
 
 async def test_an_ask_cycle_through_a_branch_is_no_deadlock(system: ActorSystem) -> None:
-    one, two = InBranch(), Partner()
-    first, second = await system.spawn(lambda: one, "one"), await system.spawn(lambda: two)
-    one.other, two.other = second, first
+    one = InBranch()
+    two = Partner()
+    first = await system.spawn(lambda: one, "one")
+    second = await system.spawn(lambda: two)
+    one.other = second
+    two.other = first
     assert await first.ask("go") == "gave up"
 
 
@@ -883,4 +893,5 @@ async def test_the_same_value_runs_again_and_twice_at_once(system: ActorSystem) 
     value = gather([after(1, "a"), after(2, "b")])
 
     again = await system.run_free(zip_(value, value))
-    assert (again, await system.run_free(value)) == ((["a", "b"], ["a", "b"]), ["a", "b"])
+    assert again == (["a", "b"], ["a", "b"])
+    assert await system.run_free(value) == ["a", "b"]

@@ -1,4 +1,4 @@
-"""What programs mean, in every world: operations, failures, finalisers, interrupts."""
+"""What programs mean, in every world: operations, failures, finalizers, interrupts."""
 
 from __future__ import annotations
 
@@ -224,7 +224,7 @@ def test_ensure_runs_once_however_it_ends(world: World, source: Any, expected: A
     assert log == ["inner", "outer"]
 
 
-def test_a_defect_in_a_finaliser_wins(world: World) -> None:
+def test_a_defect_in_a_finalizer_wins(world: World) -> None:
     broken = pure(1).ensure(free_call(int, "x"))
     assert isinstance(run(world, broken.exit()), Died)
     outcome = run(world, free_call(int, "first").ensure(free_call(int, "second")).exit())
@@ -232,7 +232,7 @@ def test_a_defect_in_a_finaliser_wins(world: World) -> None:
     assert "first" in str(outcome.defect.__context__)
 
 
-def test_cancelling_a_run_interrupts_it_and_waits_for_its_finalisers(world: World) -> None:
+def test_cancelling_a_run_interrupts_it_and_waits_for_its_finalizers(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         notes = await system.spawn(Notes)
 
@@ -266,7 +266,7 @@ def test_a_block_cannot_swallow_an_interrupt(world: World) -> None:
             except BaseException:
                 log.append("caught")
             yield from free_sleep(1)
-            log.append("went on, masked")
+            log.append("continued, masked")
             return "ended"
 
         task = asyncio.ensure_future(system.run_free(stubborn().map(log.append)))
@@ -276,7 +276,7 @@ def test_a_block_cannot_swallow_an_interrupt(world: World) -> None:
             await task
 
     world.run(body)
-    assert log == ["caught", "went on, masked"]
+    assert log == ["caught", "continued, masked"]
 
 
 def test_an_interrupted_call_is_cancelled_and_awaited(world: World) -> None:
@@ -530,10 +530,10 @@ def test_attempt_gives_a_result_of_returns(world: World) -> None:
     assert run(world, fail("x").attempt()) == Failure("x")
 
 
-def test_an_interrupt_during_a_finaliser_comes_after_it(world: World) -> None:
+def test_an_interrupt_during_a_finalizer_comes_after_it(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         cleaned = free_sleep(5).then(free_call(log.append, "cleaned"))
-        value = pure(1).ensure(cleaned).then(free_call(log.append, "went on"))
+        value = pure(1).ensure(cleaned).then(free_call(log.append, "continued"))
         task = asyncio.ensure_future(system.run_free(value))
         await asyncio.sleep(1)
         task.cancel()

@@ -287,7 +287,7 @@ def check(history: History, at: float | None) -> None:
         assert names[1:] in (["over"], ["told", "over"])
     if at is None or at == int(at):
         return
-    assert all(when < at + 0.25 for when in history.steps), "went on after the interrupt"
+    assert all(when < at + 0.25 for when in history.steps), "continued after the interrupt"
     for (kind, begin), *told, (_, over) in history.regions.values():
         if kind == "begins" and begin < at < over - 0.25:
             assert told, "interrupted, and not told"
@@ -348,10 +348,10 @@ def resource(name: str, acquire: float = 0, release: float = 0) -> tuple[Program
 
 
 def use(name: str) -> Program[str]:
-    return say("used", name).then(free_sleep(10)).then(say("went on", name)).then(pure(name))
+    return say("used", name).then(free_sleep(10)).then(say("continued", name)).then(pure(name))
 
 
-def test_an_acquire_that_is_interrupted_goes_on_and_is_released_without_use(world: World) -> None:
+def test_an_acquire_that_is_interrupted_continues_and_is_released_without_use(world: World) -> None:
     acquire, release = resource("tea", acquire=5, release=5)
     cancelled_after(world, 2, bracket(acquire, use, release))
     assert log == [("acquired", "tea"), ("released", "tea")]
@@ -363,10 +363,10 @@ def test_a_use_that_is_interrupted_is_released_and_not_gone_on_with(world: World
     assert log == [("acquired", "tea"), ("used", "tea"), ("released", "tea")]
 
 
-def test_a_release_that_is_interrupted_goes_on_and_what_follows_does_not(world: World) -> None:
+def test_a_release_that_is_interrupted_continues_and_what_follows_does_not(world: World) -> None:
     acquire, release = resource("tea", release=5)
     cancelled_after(world, 12, bracket(acquire, use, release).then(say("after")))
-    assert log[-2:] == [("went on", "tea"), ("released", "tea")]
+    assert log[-2:] == [("continued", "tea"), ("released", "tea")]
 
 
 def test_an_acquire_that_fails_or_dies_leaves_nothing_to_release(world: World) -> None:
@@ -452,7 +452,7 @@ def raise_frozen(text: str) -> None:
     raise Frozen(text)
 
 
-def test_defects_of_finalisers_are_chained_as_python_does(world: World) -> None:
+def test_defects_of_finalizers_are_chained_as_python_does(world: World) -> None:
     value = die("use").ensure(die("inner")).ensure(pure(1)).ensure(die("outer"))
     defect = run(world, value).defect
     assert [str(defect), str(defect.__context__), str(defect.__context__.__context__)] == [
@@ -475,10 +475,11 @@ def test_defects_of_finalisers_are_chained_as_python_does(world: World) -> None:
     ]
 
 
-def test_one_defect_raised_by_program_and_finalisers_has_no_circle_of_contexts(
+def test_one_defect_raised_by_program_and_finalizers_has_no_circle_of_contexts(
     world: World,
 ) -> None:
-    one, other = Broken("one"), Broken("other")
+    one = Broken("one")
+    other = Broken("other")
 
     def throw(error: Exception) -> Program[None]:
         def raises(_: object) -> None:
@@ -502,15 +503,15 @@ def test_a_frozen_exception_is_a_defect_like_any_other(world: World) -> None:
     assert run(world, both).defect.__context__ == Frozen("x")
 
 
-def test_a_finaliser_that_fails_all_the_same_hides_no_defect(
+def test_a_finalizer_that_fails_all_the_same_hides_no_defect(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
-    failing: Any = fail("no")  # a finaliser's type forbids it
+    failing: Any = fail("no")  # a finalizer's type forbids it
     assert run(world, pure(1).ensure(failing).ensure(say("outer"))) == FailedWith("no")
     assert run(world, fail("first").ensure(failing)) == FailedWith("no")
     assert caplog.messages == []
     assert str(run(world, die("first").ensure(failing).lash(pure)).defect) == "first"
-    assert "a finaliser failed after a defect" in caplog.text
+    assert "a finalizer failed after a defect" in caplog.text
     assert log == ["outer"]
 
 
@@ -521,7 +522,7 @@ def test_what_ends_badly_after_an_interrupt_is_logged(
     value = never().ensure(die("defect")).ensure(failing).ensure(say("outer"))
     cancelled_after(world, 1, value)
     assert log == ["outer"]
-    assert caplog.messages == ["/sim/forever#1: a finaliser failed after an interrupt"] * 2
+    assert caplog.messages == ["/sim/forever#1: a finalizer failed after an interrupt"] * 2
     assert "Broken: defect" in caplog.text
     assert "failed with 'failure'" in caplog.text
 
@@ -535,7 +536,7 @@ def test_what_ends_badly_after_an_interrupt_is_logged(
         scoped(die("lost").ensure(pure(1)).ensure(free_sleep(5)).fork().then(free_sleep(2))),
         die("lost").ensure(free_sleep(5).then(die("other"))),
     ],
-    ids=["before", "uninterruptible", "finaliser", "fork", "both"],
+    ids=["before", "uninterruptible", "finalizer", "fork", "both"],
 )
 def test_a_defect_that_an_interrupt_overtakes_is_logged(
     world: World, caplog: pytest.LogCaptureFixture, value: Any
@@ -712,7 +713,7 @@ def test_a_scope_ends_its_forks_before_it_releases(world: World, end: Any) -> No
     assert log[2:] == ["fork ended", ("released", "two"), ("released", "one"), "after"]
 
 
-def test_what_a_finaliser_leaves_to_the_run_ends_too(world: World) -> None:
+def test_what_a_finalizer_leaves_to_the_run_ends_too(world: World) -> None:
     @program
     def late() -> Do[None]:
         yield from acquire_release(*resource("late"))

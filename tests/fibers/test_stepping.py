@@ -95,15 +95,15 @@ def test_branches_wait_at_the_same_time_and_are_answered_in_any_order() -> None:
     assert stepping.outcome == Succeeded(("c", "ab"))
 
 
-def test_the_losers_request_is_withdrawn() -> None:
+def test_the_losers_request_is_cancelled() -> None:
     stepping = step(race(free_ask(ref, 1), free_ask(ref, 2)))
     loser, winner = stepping.requests
-    withdrawn: list[str] = []
-    loser.on_cancel = lambda: withdrawn.append("loser")
-    winner.on_cancel = lambda: withdrawn.append("winner")
+    cancelled: list[str] = []
+    loser.on_cancel = lambda: cancelled.append("loser")
+    winner.on_cancel = lambda: cancelled.append("winner")
     winner.answer("w")
     assert stepping.outcome == Succeeded("w")
-    assert withdrawn == ["loser"]
+    assert cancelled == ["loser"]
     assert not loser.is_open
     with pytest.raises(RuntimeError, match="<Request ask /a 1> needs no result"):
         loser.answer("late")
@@ -128,7 +128,7 @@ def test_time_is_a_request_too() -> None:
     assert in_time.requests == ()
 
 
-def test_an_interrupted_program_asks_for_its_finalisers() -> None:
+def test_an_interrupted_program_asks_for_its_finalizers() -> None:
     stepping = step(never().ensure(free_sleep(1)))
     stepping.interrupt()
     assert asked(stepping) == ["sleep 1 s"]
@@ -168,7 +168,7 @@ def test_giving_up_closes_every_block_whatever_one_of_them_raises(raised: BaseEx
     assert log == ["second", "first"]
 
 
-def test_what_on_cancel_raises_is_logged_and_the_interrupt_goes_on(
+def test_what_on_cancel_raises_is_logged_and_the_interrupt_continues(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     def broken() -> None:
@@ -212,7 +212,8 @@ def test_effects_without_a_handler_and_operations_of_ones_own_are_requests() -> 
 
 def test_the_same_value_is_stepped_afresh() -> None:
     value = add("x", "y")
-    first, second = step(value), step(value)
+    first = step(value)
+    second = step(value)
     first.requests[0].answer(1)
     assert asked(first) == ["ask /a 'y'"]
     assert asked(second) == ["ask /a 'x'"]

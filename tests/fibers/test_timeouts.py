@@ -1,4 +1,4 @@
-"""What time limits mean, in every world: exactness, nesting, finalisers, what asks inherit."""
+"""What time limits mean, in every world: exactness, nesting, finalizers, what asks inherit."""
 
 # Tests look at ends of any type: what isinstance leaves of a generic class has no type
 # arguments, and neither have the parameters of lambdas given to programs of type Any.
@@ -131,7 +131,7 @@ def test_a_program_is_interrupted_when_its_time_is_over(world: World, kind: str)
     assert str(outcome.error) == "slow did not end within 2.5 s"
 
 
-def test_its_finalisers_run_before_it_fails(world: World, kind: str) -> None:
+def test_its_finalizers_run_before_it_fails(world: World, kind: str) -> None:
     slow = bracket(
         say("acquire"),
         lambda _: free_sleep(99),
@@ -203,9 +203,9 @@ def test_a_limit_inside_of_an_uninterruptible_program_interrupts(world: World, k
     assert took == after_a_while(1)
 
 
-def test_a_limit_inside_of_a_finaliser_interrupts(world: World, kind: str) -> None:
-    finaliser = limited(kind, free_sleep(99), 1).lash(lambda _: say("gave up"))
-    outcome, took = timed(world, race(free_sleep(99).ensure(finaliser), free_sleep(1)))
+def test_a_limit_inside_of_a_finalizer_interrupts(world: World, kind: str) -> None:
+    finalizer = limited(kind, free_sleep(99), 1).lash(lambda _: say("gave up"))
+    outcome, took = timed(world, race(free_sleep(99).ensure(finalizer), free_sleep(1)))
     assert outcome == Succeeded(None)
     assert log == ["gave up"]
     assert took == after_a_while(2)
@@ -274,7 +274,7 @@ def test_an_interrupt_from_outside_comes_before_the_timeout(
             await task
         return clock() - before
 
-    # The time is over while the finaliser runs; that interrupts nothing any more.
+    # The time is over while the finalizer runs; that interrupts nothing any more.
     assert world.run(body) == after_a_while(5)
     assert log == ["cleaned"]
 
@@ -393,8 +393,8 @@ UNLIMITED: dict[str, Callable[[Any], Any]] = {
     "branches": lambda ask: gather([ask, pure(1)]).uninterruptible(),
     "acquire": lambda ask: bracket(ask, pure, lambda _: pure(None)),
     "acquire_release": lambda ask: scoped(acquire_release(ask, lambda _: pure(None))),
-    "finaliser": lambda ask: free_sleep(0).ensure(ask),
-    "finaliser after the deadline": lambda ask: free_sleep(99).ensure(ask),
+    "finalizer": lambda ask: free_sleep(0).ensure(ask),
+    "finalizer after the deadline": lambda ask: free_sleep(99).ensure(ask),
 }
 
 
@@ -425,7 +425,7 @@ def test_nor_is_it_in_a_fork(world: World) -> None:
 
 
 @pytest.mark.parametrize("inner", [1, 20])
-def test_a_deadline_of_a_finalisers_own_limits_it(world: World, inner: float) -> None:
+def test_a_deadline_of_a_finalizers_own_limits_it(world: World, inner: float) -> None:
     async def body(system: ActorSystem) -> Any:
         worker: ActorRef[Any] = await system.spawn(Worker)
         release = ask_ends(worker, "x").deadline(inner).attempt()

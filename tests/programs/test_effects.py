@@ -199,7 +199,8 @@ def test_requests_and_providers_are_values() -> None:
 
 def test_the_first_of_one_level_that_fits_answers() -> None:
     level = handle(provide(Memory, Memory(1)), provide(Large(2)))
-    any_memory, large = service(Memory), service(Large)
+    any_memory = service(Memory)
+    large = service(Large)
     assert run_free(level(any_memory)) == Memory(1)
     assert run_free(level(large)) == Large(2)
 

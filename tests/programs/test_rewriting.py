@@ -169,7 +169,8 @@ def test_only_outer_handlers_get_what_a_handler_performs(
         return logging(outer)(handle(Ask)(passing)(handle(Ask)(one_more)(asking)))
 
     assert run(world, make) == 4
-    assert (inner, outer) == (["ask /doubler Double(number=1)"], ["ask /doubler Double(number=2)"])
+    assert inner == ["ask /doubler Double(number=1)"]
+    assert outer == ["ask /doubler Double(number=2)"]
 
 
 def test_a_handler_ends_with_its_program(world: World) -> None:
@@ -220,7 +221,7 @@ def test_an_interrupt_passes_through_the_handler(world: World) -> None:
     assert seen == ["handler", "program"]
 
 
-def test_a_finaliser_keeps_the_handlers_of_the_branch_that_added_it(world: World) -> None:
+def test_a_finalizer_keeps_the_handlers_of_the_branch_that_added_it(world: World) -> None:
     seen: list[str] = []
     branch = logging(seen)(acquire_release(pure(0), lambda _: free_sleep(2)))
     run(world, lambda _: scoped(branch.timeout(9).then(free_sleep(1))))
@@ -288,7 +289,8 @@ async def test_a_handler_that_waits_loses_no_permit_and_no_job(system: ActorSyst
     def hurried(work: Program[object]) -> Program[object]:
         return handle(Operation)(and_wait)(work).timeout(0.5).attempt()
 
-    permits, jobs = Semaphore(1), Queue[int]()
+    permits = Semaphore(1)
+    jobs = Queue[int]()
     held = hurried(permits.with_permit(pure(None)))
     assert await system.run_free(held.then(permits.available())) == 1
     await system.run_free(

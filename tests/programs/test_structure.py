@@ -94,7 +94,9 @@ def nested(n: int) -> Program[Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("make", [left, right, nested])
 def test_deep_programs_need_no_recursion(make: Any) -> None:
-    one, two, longer = make(DEEP), make(DEEP), make(DEEP + 1)
+    one = make(DEEP)
+    two = make(DEEP)
+    longer = make(DEEP + 1)
     assert one == two
     assert one != longer
     assert hash(one) == hash(two)
@@ -306,7 +308,8 @@ def test_the_facade_loads_only_what_is_asked_for() -> None:
     )
     command = [sys.executable, "-c", script]
     done = subprocess.run(command, check=False, capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert done.stdout.startswith("Simulation ActorSystem")
 
 
@@ -369,7 +372,9 @@ def test_a_part_in_many_places_is_looked_at_once() -> None:
             it = zip_(it, it)
         return it
 
-    one, two = doubled(60), doubled(60)  # more ways to the inmost program than can be walked
+    # more ways to the inmost program than can be walked
+    one = doubled(60)
+    two = doubled(60)
     assert one == two
     assert hash(one) == hash(two)
     assert one != doubled(59)

@@ -239,12 +239,14 @@ def test_up_to_counts_the_time_that_rounds_take(world: World) -> None:
         world, lambda clock: taking(clock, 3, 3, 3, 3, 3).repeat(spaced(1).up_to(10))
     )
     assert log == about(0, 4, 8)
-    assert (answer, seconds) == (2, pytest.approx(11, abs=0.5))
+    assert answer == 2
+    assert seconds == pytest.approx(11, abs=0.5)
 
 
 def test_delayed_begins_later(world: World) -> None:
     answer, seconds = timed(world, lambda _: pure("x").delayed(30).delayed(0).delayed(12))
-    assert (answer, seconds) == ("x", pytest.approx(42, abs=0.5))
+    assert answer == "x"
+    assert seconds == pytest.approx(42, abs=0.5)
 
 
 def test_every_begins_now_and_at_each_multiple_until_it_fails(world: World) -> None:

@@ -141,7 +141,9 @@ def test_listing_says_what_is_missing() -> None:
 
 
 def test_a_repr_has_parentheses_only_where_they_are_needed() -> None:
-    a, b, c = recurs(1), spaced(2), fixed(0.5)
+    a = recurs(1)
+    b = spaced(2)
+    c = fixed(0.5)
     assert repr(a & (b & c)) == repr((a & b) & c) == "recurs(1) & spaced(2) & fixed(0.5)"
     assert repr((a | b) & c) == "(recurs(1) | spaced(2)) & fixed(0.5)"
     assert repr((a & b) | c) == "recurs(1) & spaced(2) | fixed(0.5)"

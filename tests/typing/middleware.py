@@ -38,7 +38,7 @@ from effactor.middleware import (
 
 
 class Gate(Middleware):
-    """Drops, replies or goes on."""
+    """Drops, replies or continues."""
 
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:

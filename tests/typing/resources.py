@@ -1,4 +1,4 @@
-"""Resources: a finaliser cannot fail, and its effects are the whole's."""
+"""Resources: a finalizer cannot fail, and its effects are the whole's."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ assert_type(opened.on_interrupt(close(1)), Program[int, Never, Open | Close])
 assert_type(get.uninterruptible(), Program[int, AskFailed])
 assert_type(opened.uninterruptible(), Program[int, Never, Open])
 
-# A finaliser must not fail: recover in it.
+# A finalizer must not fail: recover in it.
 get.ensure(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 get.on_interrupt(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 assert_type(get.ensure(get.attempt()), Program[int, AskFailed])

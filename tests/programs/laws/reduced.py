@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
 EXAMPLES: Final = (4, 16)  # most mutants are noticed in the first round
-PATIENCE: Final = 120  # seconds: a mutant may wait for ever
+PATIENCE: Final = 120  # seconds: a mutant may wait forever
 
 
 def codes(code: CodeType) -> Iterator[CodeType]:

@@ -39,21 +39,21 @@ class Mutant:
 MUTANTS = [
     # ------------------------------------------------------------ frames
     Mutant(
-        "a finaliser is skipped on an interrupt",
+        "a finalizer is skipped on an interrupt",
         "resources",
         ENGINE + "frames",
         "frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT)",
         "frame_kind == (ON_INTERRUPT if kind == INTERRUPT else ENSURE)",
     ),
     Mutant(
-        "a finaliser is skipped after success",
+        "a finalizer is skipped after success",
         "resources",
         ENGINE + "frames",
         "return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)",
         "return EVALUATE, Pure(None), _finalizing(fiber, SUCCESS, value, frames)",
     ),
     Mutant(
-        "a finaliser runs twice after a bad end",
+        "a finalizer runs twice after a bad end",
         "resources",
         ENGINE + "frames",
         "fiber.frames = _finalizing(fiber, kind, error, frames)\n                return payload",
@@ -61,7 +61,7 @@ MUTANTS = [
         "                return payload",
     ),
     Mutant(
-        "an interrupt that waited for a finaliser is forgotten",
+        "an interrupt that waited for a finalizer is forgotten",
         "resources",
         ENGINE + "frames",
         "if not fiber.interrupted or fiber.masked:",

@@ -161,7 +161,8 @@ def test_an_observation_compares_exceptions_by_class_and_arguments() -> None:
 
 
 def test_an_observation_sees_the_order_on_one_account_only() -> None:
-    one, other = perform(Add(1)), perform(Add(2))
+    one = perform(Add(1))
+    other = perform(Add(2))
     assert observe(one.then(other).then(pure(0)), virtual) != observe(
         other.then(one).then(pure(0)), virtual
     )
@@ -217,7 +218,7 @@ def sleeps(value: AnyProgram) -> bool:
     """Tell whether a sleep, no timeout, is among the first that it waits for."""
     begun = step(Ledger().handling(value))
     requests = begun.requests
-    begun.close()  # or the garbage collector would, and a finaliser may insist on going on
+    begun.close()  # or the garbage collector would, and a finalizer may insist on continuing
     return any(
         isinstance(request.operation, Sleep) and request.operation.seconds < 2
         for request in requests

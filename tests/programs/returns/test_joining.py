@@ -230,7 +230,8 @@ def test_the_class_makes_no_program_of_what_is_no_result() -> None:
 def test_programs_made_the_same_way_are_equal_and_survive_pickle(
     make: Callable[[], Program[Any, Any, Any]],
 ) -> None:
-    one, other = make(), make()
+    one = make()
+    other = make()
     assert one == other
     assert hash(one) == hash(other)
     assert pickle.loads(pickle.dumps(one)) == one

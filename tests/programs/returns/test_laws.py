@@ -222,7 +222,8 @@ def programs_are_equal_if_they_do_the_same() -> Iterator[None]:
     """Only in this module: to users, equal programs have equal structure."""
 
     def equal(one: AnyProgram, other: AnyProgram) -> bool:
-        left, right = observe(one), observe(other)
+        left = observe(one)
+        right = observe(other)
         compared["programs"] += 1
         compared["programs that did something"] += bool(left[1])
         return left == right
