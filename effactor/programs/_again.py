@@ -3,16 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, final
+from typing import Any, final
 
 import effactor.programs._structure as structure
-from effactor._lazy import lazy_module
 from effactor.programs._program import AnyProgram, FlatMap, Program, Pure
-
-if TYPE_CHECKING:
-    import uuid
-else:
-    uuid = lazy_module("uuid")
 
 
 @final

@@ -4,16 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING
 
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-
-if TYPE_CHECKING:
-    import uuid
-else:
-    uuid = lazy_module("uuid")
-
 
 decides: ContextVar[Callable[[str], bool] | None] = ContextVar("effactor_buggify", default=None)
 """The function that decides for each site. Only the simulator sets it."""

@@ -6,22 +6,15 @@ import os
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, final, overload
+from typing import Any, final, overload
 
 from typing_extensions import ParamSpec, override
 
 import effactor.programs._structure as structure
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 from effactor.programs._typevars import A
-
-if TYPE_CHECKING:
-    import uuid
-else:
-    uuid = lazy_module("uuid")
-
 
 P = ParamSpec("P")
 

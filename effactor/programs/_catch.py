@@ -3,21 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Generic, overload
+from typing import Any, Generic, overload
 
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._program import Catch, Program
 from effactor.programs._typevars import E2, E3, E4, E5, F2, A, B, E, F
-
-if TYPE_CHECKING:
-    from returns import io as returns_io
-else:
-    returns_io = lazy_module("returns.io")
-
 
 E6 = TypeVar("E6")
 E7 = TypeVar("E7")

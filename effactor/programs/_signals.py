@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, final
+from typing import Any, final
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import check_type
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
-
-if TYPE_CHECKING:
-    import uuid
-else:
-    uuid = lazy_module("uuid")
 
 
 @final

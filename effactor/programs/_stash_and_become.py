@@ -6,21 +6,15 @@ The names `stash` and `become` come from Akka.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, final
+from typing import Any, final
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._lazy import lazy_module
 from effactor.actors._behavior_builder import check_become, names_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program
 from effactor.programs._typevars import A_co
-
-if TYPE_CHECKING:
-    from effactor import actors
-else:
-    actors = lazy_module("effactor.actors")
 
 
 @final

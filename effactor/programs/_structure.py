@@ -39,7 +39,7 @@ from typing_extensions import TypeIs, TypeVar, override
 from effactor._quoting import quoted
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator
+    from collections.abc import Callable, Iterator
 
     from effactor.programs._program import Program
 
@@ -233,7 +233,7 @@ def _slots(cls: type[Any]) -> tuple[str, ...]:
 
 def fields(node: object) -> tuple[tuple[str, Any], ...]:
     """List a node's fields as pairs of name and value, sorted by name."""
-    cls: Hashable = type(node)
+    cls: Any = type(node)  # to mypy, a class is not hashable, as the cache requires
     return tuple((name, getattr(node, name)) for name in _slots(cls))
 
 

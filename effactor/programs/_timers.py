@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Never, final
+from typing import Any, Never, final
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._arguments import number
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._operation import Operation, a_ref
 from effactor.programs._program import Program
 from effactor.programs._typevars import A_co, M
-
-if TYPE_CHECKING:
-    from effactor import actors
-else:
-    actors = lazy_module("effactor.actors")
 
 
 @final

@@ -40,7 +40,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 
 A = TypeVar("A")
 
-nothing: dict[str, Any] = {}
+EMPTY_DICT: dict[str, Any] = {}
 
 
 def note(value: Any) -> Program[None]:
@@ -56,7 +56,7 @@ def started(system: ActorSystem, value: Program[Any, Any]) -> asyncio.Future[Any
     return asyncio.ensure_future(main())
 
 
-async def rest(system: ActorSystem) -> None:
+async def let_ready_programs_run(system: ActorSystem) -> None:
     """Let everything continue that can without time passing."""
     await system.run_free(free_sleep(0.001))
 
@@ -94,36 +94,33 @@ def run(world: World, value: Program[Any, Any]) -> Any:
 
 
 def test_who_gets_a_deferred_waits_for_its_completion(world: World) -> None:
-    async def body(system: ActorSystem) -> list[Any]:
+    async def body(system: ActorSystem) -> None:
         ready: Deferred[int] = Deferred()
         waiters = [started(system, ready.get().tap(note)) for _ in range(3)]
-        await rest(system)
-        before = list(log)
-        answers = [
-            await system.run_free(ready.is_done()),
-            await system.run_free(ready.succeed(7)),
-            await system.run_free(ready.succeed(8)),
-            await system.run_free(ready.is_done()),
-            await system.run_free(ready.get()),
-        ]
-        return [before, answers, await asyncio.gather(*waiters)]
+        await let_ready_programs_run(system)
+        assert log == []
+        assert await system.run_free(ready.is_done()) is False
+        assert await system.run_free(ready.succeed(7)) is True
+        assert await system.run_free(ready.succeed(8)) is False
+        assert await system.run_free(ready.is_done()) is True
+        assert await system.run_free(ready.get()) == 7
+        assert await asyncio.gather(*waiters) == [7, 7, 7]
 
-    assert finished(world, body) == [[], [False, True, False, True, 7], [7, 7, 7]]
+    finished(world, body)
 
 
-def test_a_deferred_fails_for_everybody_who_gets_it(world: World) -> None:
-    async def body(system: ActorSystem) -> list[Any]:
+def test_a_deferred_fails_foreverybody_who_gets_it(world: World) -> None:
+    async def body(system: ActorSystem) -> None:
         ready: Deferred[int, Lost] = Deferred()
         error = Lost("gone")
         early = started(system, ready.get().exit())
-        await rest(system)
-        first = await system.run_free(ready.fail(error))
-        second = await system.run_free(ready.succeed(1))
-        late = await system.run_free(ready.get().exit())
-        assert await early == late == FailedWith(error)
-        return [first, second]
+        await let_ready_programs_run(system)
+        assert await system.run_free(ready.fail(error)) is True
+        assert await system.run_free(ready.succeed(1)) is False
+        assert await system.run_free(ready.get().exit()) == FailedWith(error)
+        assert await early == FailedWith(error)
 
-    assert finished(world, body) == [True, False]
+    finished(world, body)
 
 
 def test_an_interrupted_waiter_of_a_deferred_is_forgotten(world: World) -> None:
@@ -131,7 +128,7 @@ def test_an_interrupted_waiter_of_a_deferred_is_forgotten(world: World) -> None:
         ready: Deferred[int] = Deferred()
         one = started(system, ready.get())
         other = started(system, ready.get())
-        await rest(system)
+        await let_ready_programs_run(system)
         one.cancel()
         assert await cancelled(one)
         await system.run_free(ready.succeed(1))
@@ -149,7 +146,7 @@ def test_getters_are_served_in_the_order_they_came(world: World) -> None:
         getters: list[Any] = []
         for _ in range(3):
             getters.append(started(system, queue.get()))
-            await rest(system)
+            await let_ready_programs_run(system)
         for item in "abc":
             await system.run_free(queue.put(item))
         return list(await asyncio.gather(*getters))
@@ -176,11 +173,11 @@ def test_a_put_waits_while_the_queue_is_full(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         queue: Queue[int] = Queue(capacity=2)
         putter = started(system, put_all(queue, range(4)))
-        await rest(system)
+        await let_ready_programs_run(system)
         assert log == ["put 0", "put 1"]
         assert await system.run_free(queue.size()) == 2
         assert await system.run_free(queue.get()) == 0
-        await rest(system)
+        await let_ready_programs_run(system)
         assert log == ["put 0", "put 1", "put 2"]
         assert await system.run_free(take(queue, 3)) == [1, 2, 3]
         await putter
@@ -196,7 +193,7 @@ def test_putters_are_let_in_in_the_order_they_came_whatever_their_priority(world
         await system.run_free(queue.put("first"))
         for item, priority in (("b", 2), ("c", 0), ("a", 1)):
             putting.append(started(system, queue.put(item, priority)))
-            await rest(system)
+            await let_ready_programs_run(system)
         return await system.run_free(take(queue, 4))
 
     assert finished(world, body) == ["first", "b", "c", "a"]
@@ -221,8 +218,8 @@ def test_join_waits_until_every_job_is_done(world: World) -> None:
         joiner = started(system, queue.join().then(note("joined")))
         await system.run_free(take(queue, 2))
         await system.run_free(queue.done())
-        await rest(system)
-        assert log == []  # the queue is empty, and one job is in hand
+        await let_ready_programs_run(system)
+        assert log == []  # the queue is empty, and one job is in progress
         await system.run_free(queue.done())
         await joiner
         assert log == ["joined"]
@@ -235,7 +232,7 @@ def test_a_job_counts_as_done_however_it_ends(world: World) -> None:
         if job == "raises at once":
             raise KeyError(job)
         if job == "dies":
-            return free_call(nothing.__getitem__, job)
+            return free_call(EMPTY_DICT.__getitem__, job)
         if job == "fails":
             return fail(Lost(job))
         if job == "hangs":
@@ -253,7 +250,7 @@ def test_a_job_counts_as_done_however_it_ends(world: World) -> None:
         assert [type(exit_) for exit_ in exits[1:]] == [FailedWith, Died, Died]
         await system.run_free(queue.put("hangs"))
         task = started(system, queue.process(work))
-        await rest(system)
+        await let_ready_programs_run(system)
         assert await system.run_free(queue.size()) == 0
         task.cancel()
         assert await cancelled(task)
@@ -285,7 +282,7 @@ def test_an_interrupted_getter_leaves_its_items_to_others(world: World) -> None:
         queue: Queue[int] = Queue()
         one = started(system, queue.get())
         other = started(system, queue.get())
-        await rest(system)
+        await let_ready_programs_run(system)
         one.cancel()
         assert await cancelled(one)
         await system.run_free(queue.put(1))
@@ -299,7 +296,7 @@ def test_an_item_handed_to_an_interrupted_getter_goes_to_the_next_one(world: Wor
         queue: Queue[int] = Queue()
         other = started(system, free_sleep(0.5).then(queue.get()))
         one = started(system, queue.get())
-        await rest(system)
+        await let_ready_programs_run(system)
         await system.run_free(queue.put(1))  # it is handed over, and `one` has yet to continue
         assert await system.run_free(queue.size()) == 0
         interrupt_latest(system)
@@ -317,7 +314,7 @@ def test_an_interrupted_getter_hands_on_to_one_who_waits_behind_it(world: World)
         queue: Queue[int] = Queue()
         one = started(system, queue.get())
         other = started(system, queue.get())
-        await rest(system)
+        await let_ready_programs_run(system)
         first = next(iter(system_of(system).runs)).fiber
         await system.run_free(queue.put(1))
         first.interrupt()
@@ -332,7 +329,7 @@ def test_an_interrupted_putter_has_put_nothing(world: World) -> None:
         queue: Queue[int] = Queue(capacity=1)
         await system.run_free(queue.put(0))
         one = started(system, queue.put(1))
-        await rest(system)
+        await let_ready_programs_run(system)
         one.cancel()
         assert await cancelled(one)
         assert await system.run_free(queue.get()) == 0
@@ -347,10 +344,10 @@ def test_a_putter_that_was_let_in_and_interrupted_has_put_nothing(world: World) 
         queue: Queue[int] = Queue(capacity=1)
         await system.run_free(queue.put(0))
         one = started(system, queue.put(1))
-        await rest(system)
+        await let_ready_programs_run(system)
         fiber = next(reversed(system_of(system).runs)).fiber
         other = started(system, queue.put(2))
-        await rest(system)
+        await let_ready_programs_run(system)
         await system.run_free(queue.get())  # lets `one` in, which has yet to continue
         fiber.interrupt()
         assert await cancelled(one)
@@ -365,7 +362,7 @@ def test_an_item_that_somebody_has_taken_stays_put(world: World) -> None:
         queue: Queue[int] = Queue(capacity=1)
         await system.run_free(queue.put(0))
         one = started(system, queue.put(1))
-        await rest(system)
+        await let_ready_programs_run(system)
         fiber = next(reversed(system_of(system).runs)).fiber
         assert await system.run_free(take(queue, 2)) == [0, 1]
         fiber.interrupt()
@@ -379,7 +376,7 @@ def test_a_job_handed_to_an_interrupted_worker_is_there_again(world: World) -> N
     async def body(system: ActorSystem) -> None:
         queue: Queue[int] = Queue()
         worker = started(system, queue.process(note))
-        await rest(system)
+        await let_ready_programs_run(system)
         await system.run_free(queue.put(1))
         interrupt_latest(system)
         assert await cancelled(worker)
@@ -462,7 +459,7 @@ def test_permits_come_back_however_the_program_ends(world: World) -> None:
         sources: list[Program[Any, Any]] = [
             pure(1),
             fail(Lost()),
-            free_call(nothing.__getitem__, "1"),
+            free_call(EMPTY_DICT.__getitem__, "1"),
             two.with_permit(two.available().tap(note)),
         ]
         for source in sources:
@@ -479,11 +476,11 @@ def test_a_large_request_is_not_starved_by_small_ones(world: World) -> None:
         three = Semaphore(3)
         held: Deferred[None] = Deferred()
         holder = started(system, three.with_permits(2)(held.get()))
-        await rest(system)
+        await let_ready_programs_run(system)
         large = started(system, three.with_permits(3)(note("large")))
-        await rest(system)
+        await let_ready_programs_run(system)
         small = started(system, three.with_permit(note("small")))
-        await rest(system)
+        await let_ready_programs_run(system)
         assert await system.run_free(three.available()) == 1  # and yet `small` waits
         assert log == []
         await system.run_free(held.succeed(None))
@@ -498,11 +495,11 @@ def test_those_behind_an_interrupted_large_request_need_wait_no_longer(world: Wo
         two = Semaphore(2)
         held: Deferred[None] = Deferred()
         holder = started(system, two.with_permit(held.get()))
-        await rest(system)
+        await let_ready_programs_run(system)
         large = started(system, two.with_permits(2)(note("large")))
-        await rest(system)
+        await let_ready_programs_run(system)
         small = started(system, two.with_permit(note("small")))
-        await rest(system)
+        await let_ready_programs_run(system)
         large.cancel()
         assert await cancelled(large)
         await small
@@ -526,12 +523,12 @@ def test_permits_handed_to_an_interrupted_program_go_to_the_next_one(world: Worl
         # Its release hands the permit to `second`, which is interrupted before its turn.
         holding = one.with_permit(held.get()).then(free_call(interrupt_second))
         holder = started(system, holding)
-        await rest(system)
+        await let_ready_programs_run(system)
         second = started(system, one.with_permit(note("second")))
-        await rest(system)
+        await let_ready_programs_run(system)
         fibers.append(next(reversed(system_of(system).runs)).fiber)
         third = started(system, one.with_permit(note("third")))
-        await rest(system)
+        await let_ready_programs_run(system)
         await system.run_free(held.succeed(None))
         await holder
         assert await cancelled(second)
@@ -677,7 +674,8 @@ def test_two_systems_do_not_share_what_is_in_a_queue() -> None:
 def test_the_same_value_simulated_twice_begins_empty() -> None:
     queue: Queue[int] = Queue(capacity=1)
     once = queue.put(1).then(queue.size())
-    assert [simulate(once).value, simulate(once).value] == [1, 1]
+    assert simulate(once).value == 1
+    assert simulate(once).value == 1
 
 
 def test_a_handle_that_nobody_holds_is_forgotten() -> None:
@@ -699,7 +697,7 @@ def test_a_handle_that_nobody_holds_is_forgotten() -> None:
 # ------------------------------------------------------------ simulated
 
 
-def test_a_simulation_that_waits_for_ever_says_for_what() -> None:
+def test_a_simulation_that_waits_forever_says_for_what() -> None:
     queue: Queue[int] = Queue(capacity=1, name="jobs")
     ready: Deferred[int] = Deferred()
     one = Semaphore(1, name="db")
@@ -719,7 +717,9 @@ def test_a_simulation_that_waits_for_ever_says_for_what() -> None:
 def test_a_trace_has_what_is_done_with_queues_and_the_like() -> None:
     queue: Queue[int] = Queue(name="jobs")
     run = simulate(queue.put(1).then(queue.get()).then(Deferred[int](name="ready").succeed(2)))
-    said = [r.subject.describe() for r in run.trace.records if r.kind == "coordinate"]
+    said = [
+        record.subject.describe() for record in run.trace.records if record.kind == "coordinate"
+    ]
     assert said == [
         "put 1 into queue 'jobs'",
         "get from queue 'jobs'",

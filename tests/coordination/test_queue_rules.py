@@ -2,14 +2,26 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import NamedTuple
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from effactor.coordination._queue import QueueEntry, QueueRules
 
-Job = tuple[float, int]  # priority and number: what is taken first is smallest
+
+class Job(NamedTuple):
+    """An item in the model. The smallest is taken first."""
+
+    priority: float
+    serial: int
+    item: object
+
+
+class Putter(NamedTuple):
+    waiter: int
+    item: object
+    priority: float
 
 
 class Queues(RuleBasedStateMachine):
@@ -27,13 +39,13 @@ class Queues(RuleBasedStateMachine):
         self.restored = 0  # items beyond the capacity
         # The model.
         self.serial = 0
-        self.items: list[tuple[Job, Any]] = []
+        self.items: list[Job] = []
         self.getters: list[int] = []
-        self.putters: list[tuple[int, Any, float]] = []
+        self.putters: list[Putter] = []
         self.joiners: list[int] = []
-        self.in_progress: list[Any] = []
-        self.put_in: list[Any] = []
-        self.revoked: list[Any] = []
+        self.in_progress: list[object] = []
+        self.put_in: list[object] = []
+        self.revoked: list[object] = []
         # Who was served, as the rules say.
         self.got: dict[int, QueueEntry] = {}
         self.let_in: dict[int, QueueEntry] = {}
@@ -48,14 +60,14 @@ class Queues(RuleBasedStateMachine):
         self.waiters += 1
         return self.waiters
 
-    def model_put(self, item: Any, priority: float) -> None:
+    def model_put(self, item: object, priority: float) -> None:
         self.serial += 1
         self.put_in.append(item)
-        self.items.append(((priority if self.by_priority else 0, self.serial), item))
-        self.items.sort(key=lambda pair: pair[0])
+        self.items.append(Job(priority if self.by_priority else 0, self.serial, item))
+        self.items.sort()
 
-    def model_take(self) -> Any:
-        item = self.items.pop(0)[1]
+    def model_take(self) -> object:
+        item = self.items.pop(0).item
         self.in_progress.append(item)
         return item
 
@@ -88,7 +100,7 @@ class Queues(RuleBasedStateMachine):
         assert self.tested.has_room is not full
         if full:
             self.tested.putters[waiter] = (item, priority)
-            self.putters.append((waiter, item, priority))
+            self.putters.append(Putter(waiter, item, priority))
         else:
             self.tested.put(item, priority)
             self.model_put(item, priority)
@@ -122,25 +134,28 @@ class Queues(RuleBasedStateMachine):
 
     @precondition(lambda self: self.getters or self.putters or self.joiners)
     @rule(data=st.data())
-    def withdraw(self, data: st.DataObject) -> None:
+    def cancel(self, data: st.DataObject) -> None:
         waiter = data.draw(
-            st.sampled_from([*self.getters, *(w for w, _, _ in self.putters), *self.joiners])
+            st.sampled_from(
+                [*self.getters, *(putter.waiter for putter in self.putters), *self.joiners]
+            )
         )
-        assert sum(line.pop(waiter, ...) is not ... for line in self.tested.lines()) == 1
-        self.getters = [w for w in self.getters if w != waiter]
-        self.putters = [p for p in self.putters if p[0] != waiter]
-        self.joiners = [w for w in self.joiners if w != waiter]
+        (line,) = [line for line in self.tested.lines() if waiter in line]
+        del line[waiter]
+        self.getters = [getter for getter in self.getters if getter != waiter]
+        self.putters = [putter for putter in self.putters if putter.waiter != waiter]
+        self.joiners = [joiner for joiner in self.joiners if joiner != waiter]
         self.settled()
 
-    @precondition(lambda self: any(e.item in self.in_progress for e in self.got.values()))
+    @precondition(lambda self: any(entry.item in self.in_progress for entry in self.got.values()))
     @rule(data=st.data())
     def give_back(self, data: st.DataObject) -> None:
-        handed = [w for w, e in self.got.items() if e.item in self.in_progress]
+        handed = [waiter for waiter, entry in self.got.items() if entry.item in self.in_progress]
         entry = self.got.pop(data.draw(st.sampled_from(handed)))
         self.in_progress.remove(entry.item)
         rank = entry.priority if self.by_priority else 0
-        self.items.append(((rank, entry.serial), entry.item))
-        self.items.sort(key=lambda pair: pair[0])
+        self.items.append(Job(rank, entry.serial, entry.item))
+        self.items.sort()
         self.restored += 1
         self.tested.give_back(entry)
         self.settled()
@@ -149,11 +164,11 @@ class Queues(RuleBasedStateMachine):
     @rule(data=st.data())
     def revoke(self, data: st.DataObject) -> None:
         entry = self.let_in.pop(data.draw(st.sampled_from(sorted(self.let_in))))
-        waiting = [item for _, item in self.items]
+        waiting = [job.item for job in self.items]
         assert self.tested.revoke(entry) is (entry.item in waiting)
         if entry.item in waiting:
             self.revoked.append(entry.item)
-            self.items = [pair for pair in self.items if pair[1] != entry.item]
+            self.items = [job for job in self.items if job.item != entry.item]
         self.settled()
 
     @invariant()
@@ -167,7 +182,7 @@ class Queues(RuleBasedStateMachine):
     def no_item_is_lost_or_doubled(self) -> None:
         assert len(self.tested.items) == len(self.items)
         assert self.tested.in_progress == len(self.in_progress)
-        inside = [item for _, item in self.items] + self.in_progress
+        inside = [job.item for job in self.items] + self.in_progress
         assert len(inside) == len(set(inside))
 
     @invariant()
@@ -177,7 +192,7 @@ class Queues(RuleBasedStateMachine):
 
     def teardown(self) -> None:
         order = [self.tested.take().item for _ in range(len(self.tested.items))]
-        assert order == [item for _, item in self.items]
+        assert order == [job.item for job in self.items]
 
 
 TestQueues = Queues.TestCase
@@ -199,7 +214,7 @@ def test_items_that_cannot_be_compared_have_priorities_all_the_same() -> None:
     assert [rules.take().item, rules.take().item] == [one, two]
 
 
-def test_two_items_given_back_in_any_order_are_in_their_places_again() -> None:
+def test_two_items_given_back_in_any_order_are_in_their_positions_again() -> None:
     rules: QueueRules[int] = QueueRules(None, by_priority=False)
     for name in "abc":
         rules.put(name, 0)

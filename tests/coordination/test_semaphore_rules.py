@@ -51,21 +51,23 @@ class Semaphores(RuleBasedStateMachine):
 
     @precondition(lambda self: self.line)
     @rule(data=st.data())
-    def withdraw(self, data: st.DataObject) -> None:
-        entry = data.draw(st.sampled_from(self.line))
-        self.line.remove(entry)
-        del self.tested.waiting[entry[0]]
+    def cancel(self, data: st.DataObject) -> None:
+        waiter, permits = data.draw(st.sampled_from(self.line))
+        self.line.remove((waiter, permits))
+        del self.tested.waiting[waiter]
         self.settled()
 
     @invariant()
     def permits_are_neither_lost_nor_made(self) -> None:
-        assert self.tested.available == self.permits - sum(self.held.values()) >= 0
+        assert self.tested.available == self.permits - sum(self.held.values())
+        assert self.tested.available >= 0
 
     @invariant()
     def the_first_waits_only_for_too_much(self) -> None:
         assert len(self.tested.waiting) == len(self.line)
         if self.line:
-            assert self.line[0][1] > self.tested.available
+            _, permits = self.line[0]
+            assert permits > self.tested.available
 
 
 TestSemaphores = Semaphores.TestCase

@@ -42,7 +42,7 @@ def test_a_program_with_queues_runs_without_a_system() -> None:
 def test_a_dry_run_does_what_the_program_does_with_queues_and_lists_it() -> None:
     trace = dry_run(shop())
     assert trace.outcome == Succeeded((10, 1))
-    said = [r.subject.describe() for r in trace.records if r.kind == "coordinate"]
+    said = [record.subject.describe() for record in trace.records if record.kind == "coordinate"]
     for text in (
         "put 1 into queue 'jobs'",
         "get from queue 'jobs'",

@@ -172,11 +172,11 @@ def test_a_declared_error_is_the_failure_of_the_ask(way: Any, error: Exception) 
 @every_way
 def test_any_other_error_is_a_failed_handler(way: Any) -> None:
     error = KeyError("tea")
-    found = failed(TEA, {Reserve: way(error)})
-    assert isinstance(found, HandlerFailed)
-    assert found.target == "/inventory"
-    assert found.message == Reserve("tea")
-    assert found.cause == error
+    failure = failed(TEA, {Reserve: way(error)})
+    assert isinstance(failure, HandlerFailed)
+    assert failure.target == "/inventory"
+    assert failure.message == Reserve("tea")
+    assert failure.cause == error
 
 
 def test_a_failure_need_not_be_an_exception() -> None:
@@ -217,6 +217,13 @@ def test_an_error_of_a_call_is_a_defect(way: Any) -> None:
     assert failed(call.refine(OSError), {load: way(error)}) is error
 
 
+def test_a_call_may_have_a_keyword_argument_called_stub() -> None:
+    def lookup(stub: int) -> int:
+        return stub
+
+    assert answered(free_call(lookup, stub=42), {lookup: lookup}) == 42
+
+
 def test_effects_are_stubbed_by_value_type_or_operation() -> None:
     tea = perform(Price("tea"))
     answers: dict[Any, Any] = {}
@@ -249,7 +256,7 @@ def test_any_operation_can_be_stubbed() -> None:
     assert answered(free_now(), {free_now(): returning(noon)}) == noon
     assert answered(free_self(), {ops.Self: SHELF}) == SHELF
     trace = dry_run(free_now(), answers={ops.Now: noon})
-    assert [(r.kind, r.subject) for r in trace] == [
+    assert [(record.kind, record.subject) for record in trace] == [
         ("now", None),
         ("reply", noon),
         ("end", Succeeded(noon)),

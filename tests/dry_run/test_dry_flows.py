@@ -67,9 +67,8 @@ def test_every_agent_is_drawn_as_it_would_be_asked() -> None:
     count = agent(Count)
     flow = broadcast(count, at_least(1, count, count), count.notify(agent(Twice))).map(str)
     trace = dry_run(flow.to_program("x"))
-    assert [record.target for record in trace.records if record.kind == "ask"] == [
-        *("/Count#1", "/Count#2", "/Count#3", "/Count#4", "/Twice#1")
-    ]
+    asked = [record.target for record in trace.records if record.kind == "ask"]
+    assert asked == ["/Count#1", "/Count#2", "/Count#3", "/Count#4", "/Twice#1"]
     assert trace.outcome == Succeeded(
         "(0, QuorumResult(succeeded=(0, 0), failed=()), 0)",
     )

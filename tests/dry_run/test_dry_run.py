@@ -93,7 +93,7 @@ ME = "/shopping#1"
 
 
 def kinds(records: tuple[TraceRecord, ...]) -> list[str]:
-    return [r.kind for r in records]
+    return [record.kind for record in records]
 
 
 def test_every_operation_is_recorded_in_order_with_its_answer() -> None:
@@ -115,26 +115,26 @@ def test_every_operation_is_recorded_in_order_with_its_answer() -> None:
         text = yield from free_call(load, 42)
         return me.path + text
 
-    r: Any = TraceRecord
+    record: Any = TraceRecord
     now = datetime(2000, 1, 1, 0, 0, 1, 500_000, tzinfo=UTC)
     expected = [
-        r(1, "ask", ME, "/inventory", Reserve("tea")),
-        r(2, "reply", "/inventory", ME, 0),
-        r(3, "tell", ME, "/inventory", Release(0)),
-        r(4, "sleep", ME, ME, 1.5),
-        r(5, "now", ME, ME, now, 1.5),
-        r(6, "random", ME, ME, 0.5, 1.5),
-        r(7, "uuid", ME, ME, UUID("00000000-0000-4000-8000-000000000001"), 1.5),
-        r(8, "uuid", ME, ME, UUID("00000000-0000-4000-8000-000000000002"), 1.5),
-        r(9, "spawn", ME, "/till", Till, 1.5),
-        r(10, "stop", ME, "/till", "now", 1.5),
-        r(11, "join", ME, "/till", None, 1.5),
-        r(12, "lookup", ME, "/shop/office", "/shop/office", 1.5),
-        r(13, "self", ME, ME, None, 1.5),
-        r(14, "log", ME, ME, free_log("info", "sold", number=0), 1.5),
-        r(15, "call", ME, ME, free_call(load, 42), 1.5),
-        r(16, "reply", ME, ME, "", 1.5),
-        r(17, "end", ME, ME, Succeeded(ME), 1.5),
+        record(1, "ask", ME, "/inventory", Reserve("tea")),
+        record(2, "reply", "/inventory", ME, 0),
+        record(3, "tell", ME, "/inventory", Release(0)),
+        record(4, "sleep", ME, ME, 1.5),
+        record(5, "now", ME, ME, now, 1.5),
+        record(6, "random", ME, ME, 0.5, 1.5),
+        record(7, "uuid", ME, ME, UUID("00000000-0000-4000-8000-000000000001"), 1.5),
+        record(8, "uuid", ME, ME, UUID("00000000-0000-4000-8000-000000000002"), 1.5),
+        record(9, "spawn", ME, "/till", Till, 1.5),
+        record(10, "stop", ME, "/till", "now", 1.5),
+        record(11, "join", ME, "/till", None, 1.5),
+        record(12, "lookup", ME, "/shop/office", "/shop/office", 1.5),
+        record(13, "self", ME, ME, None, 1.5),
+        record(14, "log", ME, ME, free_log("info", "sold", number=0), 1.5),
+        record(15, "call", ME, ME, free_call(load, 42), 1.5),
+        record(16, "reply", ME, ME, "", 1.5),
+        record(17, "end", ME, ME, Succeeded(ME), 1.5),
     ]
     trace = dry_run(shopping())
     assert list(trace) == expected
@@ -158,7 +158,7 @@ def test_a_dry_run_can_be_repeated() -> None:
 )
 def test_a_spawned_actor_is_named_but_not_made(factory: Any, paths: list[str]) -> None:
     trace = dry_run(free_spawn(factory).then(free_spawn(factory)))
-    assert [r.target for r in trace if r.kind == "spawn"] == paths
+    assert [record.target for record in trace if record.kind == "spawn"] == paths
     assert trace.outcome == Succeeded(ActorRef[Any].at(paths[-1]))
 
 
@@ -226,7 +226,7 @@ def test_records_know_the_named_programs_that_they_are_inside_of() -> None:
         yield from free_sleep(6)
 
     trace = dry_run(shopping(), answers={Reserve: NoStock("tea")})
-    assert [r.within for r in trace if r.kind in {"sleep", "ask", "failure"}] == [
+    assert [record.within for record in trace if record.kind in {"sleep", "ask", "failure"}] == [
         ("outer",),
         ("outer", "inner"),
         (),
@@ -268,7 +268,10 @@ def test_effects_without_a_handler_are_answered_like_messages() -> None:
 
     trace = dry_run(perform(Price("tea")), answers={Price: price})
     assert trace.outcome == Succeeded(3)
-    assert [(r.kind, r.subject) for r in trace][:2] == [("perform", Price("tea")), ("reply", 3)]
+    assert [(record.kind, record.subject) for record in trace][:2] == [
+        ("perform", Price("tea")),
+        ("reply", 3),
+    ]
     assert dry_run(perform(Price("tea"))).outcome == Succeeded(0)
 
 
@@ -356,7 +359,7 @@ def test_a_program_that_thinks_between_operations_is_no_loop(
     assert dry_run(thinking()).outcome == Succeeded(1)
 
 
-def test_giving_up_closes_the_programs_blocks_and_performs_nothing_more() -> None:
+def test_a_missing_answer_closes_the_programs_blocks_and_performs_nothing_more() -> None:
     closed: list[str] = []
 
     @program

@@ -127,12 +127,19 @@ def test_what_a_loser_would_have_done_is_not_in_the_trace() -> None:
     release = free_ask(SHELF, Reserve("release")).attempt()
     loser = after(9, free_ask(SHELF, Reserve("never"))).ensure(release)
     trace = dry_run(race(loser, after(1, 1)), answers={Reserve: 5})
-    assert [r.subject for r in trace if r.kind == "ask"] == [Reserve("release")]
+    assert [record.subject for record in trace if record.kind == "ask"] == [Reserve("release")]
 
 
 def test_a_dry_run_that_can_never_end_is_a_deadlock_that_names_the_branches() -> None:
     with pytest.raises(Deadlock, match=r"race of 2 \(never\(\), never\(\)\)"):
         dry_run(race(never(), never()))
+
+
+def test_a_wait_with_a_time_limit_says_what_it_waits_for() -> None:
+    stepping = step(never().timeout(5))
+    assert stepping.fiber.pending is not None
+    assert stepping.fiber.pending.describe() == "never(), for at most 5 s"
+    stepping.close()
 
 
 @pytest.mark.slow
@@ -196,7 +203,7 @@ def test_an_operation_that_run_free_cannot_perform_is_the_defect_of_its_branch()
     assert run_free(gather([free_sleep(1)]), {Sleep: lambda _: "slept"}) == ["slept"]
 
 
-def test_a_limit_asks_for_no_more_time_once_it_is_interrupted_or_given_up() -> None:
+def test_a_limit_asks_for_no_more_time_once_it_is_interrupted_or_closed() -> None:
     value = free_sleep(9).ensure(free_sleep(1)).timeout(5)
     stepping = step(value)
     assert [request.operation for request in stepping.requests] == [Sleep(5), Sleep(9)]

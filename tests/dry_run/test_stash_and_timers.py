@@ -29,7 +29,7 @@ def waits() -> Do[tuple[int, bool]]:
 def test_all_is_recorded_and_answered() -> None:
     trace = dry_run(waits())
     assert trace.outcome == Succeeded((0, True))
-    assert [(r.kind, r.target) for r in trace.records] == [
+    assert [(record.kind, record.target) for record in trace.records] == [
         ("stash", "/waits#1"),
         ("unstash", "/waits#1"),
         ("schedule", "/clock"),
@@ -68,7 +68,7 @@ def test_scheduling_does_not_move_the_clock() -> None:
 
     trace = dry_run(measures())
     assert trace.outcome == Succeeded((0, 40))
-    assert not [r for r in trace.records if r.kind == "tell"]
+    assert not [record for record in trace.records if record.kind == "tell"]
 
 
 def test_answers_may_be_others() -> None:

@@ -198,12 +198,12 @@ def test_an_actor_may_answer_an_effect(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         store = await system.spawn(Store)
         stored = handle(Sql)(lambda effect: free_ask(store, Fetch(effect.query)))
-        found = await system.run_free(stored(perform(Sql("x"))))
+        result = await system.run_free(stored(perform(Sql("x"))))
         refused = await system.run_free(stored(perform(Sql(""))).attempt())
-        return found, refused
+        return result, refused
 
-    found, refused = world.run(body)
-    assert found == ["x", "stored"]
+    result, refused = world.run(body)
+    assert result == ["x", "stored"]
     assert isinstance(refused.failure(), Refused)
 
 
@@ -314,7 +314,7 @@ def test_a_protocol_is_provided_by_its_name_or_checked_at_run_time(world: World)
         run(world, provide(everything)(service(Mailer)))
 
 
-class Letters(Mailer):
+class DeclaredMailer(Mailer):
     """Says itself that it is a mailer."""
 
     def send(self, to: str) -> str:
@@ -322,9 +322,9 @@ class Letters(Mailer):
 
 
 def test_an_implementation_that_inherits_from_a_protocol_answers_for_it(world: World) -> None:
-    letters = Letters()
-    assert run(world, provide(letters)(service(Mailer))) is letters
-    assert run(world, provide(Letters, letters)(service(Mailer))) is letters
+    mailer = DeclaredMailer()
+    assert run(world, provide(mailer)(service(Mailer))) is mailer
+    assert run(world, provide(DeclaredMailer, mailer)(service(Mailer))) is mailer
 
 
 def test_a_handler_asks_for_its_services_further_out(world: World) -> None:
@@ -346,11 +346,11 @@ def test_branches_and_forks_have_the_handlers_of_where_they_begin(world: World) 
     @program
     def work() -> Do[Any, Any, Any]:
         fiber = yield from free_sleep(2).then(perform(Count("abc"))).fork()
-        found = yield from gather([free_sleep(1).then(perform(Sql("x"))), perform(Sql("y"))])
+        result = yield from gather([free_sleep(1).then(perform(Sql("x"))), perform(Sql("y"))])
         # The fork continues inside here, and still has the handlers of where it began.
         joined = yield from handle(Count)(lambda _: -1)(fiber.join())
         number = yield from count()
-        return found, joined, number
+        return result, joined, number
 
     level = handle(on(Sql)(rows), on(Count)(length), provide(Memory(4)))
     assert run(world, level(work())) == ([["x"], ["y"]], 3, 4)
@@ -359,8 +359,14 @@ def test_branches_and_forks_have_the_handlers_of_where_they_begin(world: World) 
 def test_a_branch_may_have_a_handler_of_its_own(world: World) -> None:
     @program
     def work() -> Do[Any, Any, Any]:
-        own = handle(Sql)(lambda _: free_sleep(3).then(pure(["own"])))(perform(Sql("x")))
-        return (yield from gather([own, free_sleep(1).then(perform(Sql("y"))), own]))
+        with_own_handler = handle(Sql)(lambda _: free_sleep(3).then(pure(["own"])))(
+            perform(Sql("x"))
+        )
+        return (
+            yield from gather(
+                [with_own_handler, free_sleep(1).then(perform(Sql("y"))), with_own_handler]
+            )
+        )
 
     assert run(world, handle(Sql)(rows)(work())) == [["own"], ["y"], ["own"]]
 

@@ -12,8 +12,10 @@ from returns.result import Failure, Success
 
 from effactor import (
     ActorRef,
+    Died,
     Do,
     Effect,
+    FailedWith,
     Program,
     fail,
     free_ask,
@@ -213,13 +215,25 @@ FUNCTIONS: list[Function] = [
 functions = st.sampled_from(FUNCTIONS)
 
 
+def bound(source: AnyProgram, function: Function) -> AnyProgram:
+    return source.bind(function)
+
+
+def recovered(source: AnyProgram, function: Function) -> AnyProgram:
+    return source.lash(function)
+
+
+def finalized(source: AnyProgram, finalizer: AnyProgram) -> AnyProgram:
+    return source.ensure(finalizer.attempt())
+
+
 def combine(inner: st.SearchStrategy[AnyProgram]) -> st.SearchStrategy[AnyProgram]:
     return st.one_of(
-        st.tuples(inner, functions).map(lambda t: t[0].bind(t[1])),
-        st.tuples(inner, functions).map(lambda t: t[0].lash(t[1])),
+        st.builds(bound, inner, functions),
+        st.builds(recovered, inner, functions),
         inner.map(lambda p: p.map(str).map(len)),
         inner.map(lambda p: p.attempt().map(lambda r: r.value_or(-1))),
-        st.tuples(inner, inner).map(lambda t: t[0].ensure(t[1].attempt())),
+        st.builds(finalized, inner, inner),
     )
 
 
@@ -237,12 +251,12 @@ def observe(value: AnyProgram) -> Any:
         drawn.append(len(drawn))
         return len(drawn)
 
-    outcome: Any
+    outcome: object
     try:
         outcome = run_free(value.exit(), {Draw: draw})
     except Exception as error:
         outcome = type(error), str(error)
-    if hasattr(outcome, "defect"):
+    if isinstance(outcome, Died):
         outcome = type(outcome.defect), str(outcome.defect)
     return outcome, drawn
 
@@ -332,8 +346,8 @@ def test_a_failure_that_is_one_object_everywhere_can_still_be_a_defect() -> None
         raise LOST
 
     for _ in range(2):
-        assert type(run_free(fails().exit())).__name__ == "FailedWith"
-        assert type(run_free(dies().exit())).__name__ == "Died"
+        assert isinstance(run_free(fails().exit()), FailedWith)
+        assert isinstance(run_free(dies().exit()), Died)
 
 
 def test_a_failure_may_be_any_exception() -> None:
@@ -341,4 +355,4 @@ def test_a_failure_may_be_any_exception() -> None:
     def passes() -> Do[None, SystemExit]:
         yield from fail(SystemExit(3))
 
-    assert type(run_free(passes().exit())).__name__ == "FailedWith"
+    assert isinstance(run_free(passes().exit()), FailedWith)

@@ -61,7 +61,7 @@ def after(seconds: float, answer: Any) -> Program[Any, Any, Any]:
     return free_sleep(seconds).then(ending)
 
 
-def raises(error: BaseException) -> Program[Any]:
+def die(error: BaseException) -> Program[Any]:
     def raise_it() -> Any:
         raise error
 
@@ -91,7 +91,7 @@ def with_worker(world: World, make: Callable[[ActorRef[Any]], Any]) -> Exit[Any,
     return outcome
 
 
-def several(*programs: Any) -> dict[str, Any]:
+def combinators_of(*programs: Any) -> dict[str, Any]:
     """Every combinator that ends early, over the same programs."""
     return {
         "zip_": zip_(*programs),
@@ -121,7 +121,7 @@ def test_branches_begin_in_order_and_each_runs_until_it_first_waits(
         yield from free_sleep(1)
         return n
 
-    run(world, several(branch(1), branch(2))[name])
+    run(world, combinators_of(branch(1), branch(2))[name])
     assert log == ["1 begins", "1 continues", "2 begins", "2 continues"]
 
 
@@ -160,28 +160,28 @@ def test_one_branch_alone_is_like_the_program(world: World) -> None:
 def test_never_more_than_the_limit_run_at_a_time_and_all_that_may_do(
     world: World, limit: int
 ) -> None:
-    now = 0
+    running = 0
     most = 0
 
     def begin() -> None:
-        nonlocal now, most
-        now += 1
-        most = max(most, now)
+        nonlocal running, most
+        running += 1
+        most = max(most, running)
 
     def end() -> None:
-        nonlocal now
-        now -= 1
+        nonlocal running
+        running -= 1
 
     def branch(n: int) -> Program[int]:
         timed_work = free_call(begin).then(free_sleep(n % 4 + 1)).then(free_call(end))
         return timed_work.then(pure(n))
 
     assert run(world, traverse(range(20), branch, limit)) == Succeeded(list(range(20)))
-    assert now == 0
+    assert running == 0
     assert most == min(limit, 20)
     most = 0
     run(world, gather([branch(n) for n in range(20)], concurrency=limit, mode="collect"))
-    assert now == 0
+    assert running == 0
     assert most == min(limit, 20)
 
 
@@ -221,7 +221,7 @@ def test_what_the_function_of_traverse_raises_is_the_defect_of_its_branch(world:
 @pytest.mark.parametrize("name", FAIL_FAST)
 def test_the_first_failure_interrupts_the_others_and_is_the_wholes(world: World, name: str) -> None:
     others = after(9, "never").ensure(say("cleaned").then(free_sleep(1)).then(say("up")))
-    value = several(others, after(1, fail("first")), after(2, fail("second")), others)[name]
+    value = combinators_of(others, after(1, fail("first")), after(2, fail("second")), others)[name]
     outcome, took = timed(world, value)
     assert outcome == FailedWith("first")
     assert log == ["cleaned", "cleaned", "up", "up"]
@@ -231,7 +231,7 @@ def test_the_first_failure_interrupts_the_others_and_is_the_wholes(world: World,
 @pytest.mark.parametrize("name", ALL)
 def test_the_first_defect_interrupts_the_others_and_is_the_wholes(world: World, name: str) -> None:
     others = after(9, "never").ensure(say("cleaned"))
-    outcome = run(world, several(others, after(1, raises(Lost("bug"))))[name])
+    outcome = run(world, combinators_of(others, after(1, die(Lost("bug"))))[name])
     assert isinstance(outcome, Died)
     assert outcome.defect.args == ("bug",)
     assert log == ["cleaned"]
@@ -239,7 +239,7 @@ def test_the_first_defect_interrupts_the_others_and_is_the_wholes(world: World, 
 
 @pytest.mark.parametrize("name", FAIL_FAST)
 def test_what_had_not_begun_when_one_failed_never_begins(world: World, name: str) -> None:
-    assert run(world, several(fail("at once"), say("second"))[name]) == FailedWith("at once")
+    assert run(world, combinators_of(fail("at once"), say("second"))[name]) == FailedWith("at once")
     assert log == []
 
 
@@ -254,7 +254,7 @@ def test_collect_answers_how_each_has_ended_and_interrupts_none(
     world: World, limit: int | None
 ) -> None:
     bug = Lost("bug")
-    branches = [fail("no"), after(3, "a"), raises(bug), after(1, "b"), free_sleep(2)]
+    branches = [fail("no"), after(3, "a"), die(bug), after(1, "b"), free_sleep(2)]
     expected = [FailedWith("no"), Succeeded("a"), Died(bug), Succeeded("b"), Succeeded(None)]
     assert run(world, gather(branches, limit, mode="collect")) == Succeeded(expected)
     value = traverse(branches, lambda p: p, limit, mode="collect")
@@ -286,7 +286,7 @@ def test_of_branches_that_never_wait_the_first_one_written_wins(world: World) ->
 @pytest.mark.parametrize("name", RACES)
 def test_losers_are_interrupted_at_once_and_awaited(world: World, name: str) -> None:
     loser = after(9, "never").ensure(free_sleep(3).then(say("cleaned up")))
-    value = several(loser, after(1, "won"), loser)[name].tap(lambda _: say("answered"))
+    value = combinators_of(loser, after(1, "won"), loser)[name].tap(lambda _: say("answered"))
     _, took = timed(world, value)
     assert log == ["won", "cleaned up", "cleaned up", "answered"]
     assert took == pytest.approx(4, abs=0.5)
@@ -333,11 +333,9 @@ class Exhausted(Actor[str]):
 
 
 @pytest.mark.parametrize("name", ["first_success", "at_least"])
-@pytest.mark.parametrize(
-    "needs", [free_ask(Exhausted, "x"), raises(MemoryError()).refine(Exception)]
-)
+@pytest.mark.parametrize("needs", [free_ask(Exhausted, "x"), die(MemoryError()).refine(Exception)])
 def test_a_memory_error_is_no_failure_to_count(world: World, name: str, needs: Any) -> None:
-    outcome = run(world, several(needs, after(1, "never"))[name])
+    outcome = run(world, combinators_of(needs, after(1, "never"))[name])
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, MemoryError)
     assert log == []
@@ -407,12 +405,12 @@ def dies_in_finally(error: BaseException) -> Do[None]:
 
 
 DYING: list[tuple[str, Callable[[BaseException], Program[Any, Any]]]] = [
-    ("finalizer", lambda error: free_sleep(9).ensure(raises(error))),
-    ("masked", lambda error: free_sleep(9).then(raises(error)).uninterruptible()),
+    ("finalizer", lambda error: free_sleep(9).ensure(die(error))),
+    ("masked", lambda error: free_sleep(9).then(die(error)).uninterruptible()),
     ("block", dies_in_finally),
-    ("nested", lambda error: race(free_sleep(9).ensure(raises(error)), free_sleep(9))),
-    ("timed", lambda error: free_sleep(9).ensure(raises(error)).timeout(99)),
-    ("outer", lambda error: free_sleep(9).ensure(raises(error)).ensure(say("outer"))),
+    ("nested", lambda error: race(free_sleep(9).ensure(die(error)), free_sleep(9))),
+    ("timed", lambda error: free_sleep(9).ensure(die(error)).timeout(99)),
+    ("outer", lambda error: free_sleep(9).ensure(die(error)).ensure(say("outer"))),
 ]
 
 
@@ -423,7 +421,7 @@ def test_a_loser_that_dies_becomes_the_outcome(
 ) -> None:
     error = Lost("in the end")
     decision = fail("no") if name in FAIL_FAST else say("won")
-    value = several(dying(error), after(1, decision), after(9, "never"))[name]
+    value = combinators_of(dying(error), after(1, decision), after(9, "never"))[name]
     assert run(world, value) == Died(error)
     assert "never" not in log
     assert ("outer" in log) == (kind == "outer")
@@ -432,12 +430,12 @@ def test_a_loser_that_dies_becomes_the_outcome(
 
 def test_several_losers_that_die_become_an_exception_group(world: World) -> None:
     errors = [Lost(1), Lost(2)]
-    value = race(after(1, 1), *(free_sleep(9).ensure(raises(e)) for e in errors))
+    value = race(after(1, 1), *(free_sleep(9).ensure(die(e)) for e in errors))
     outcome = run(world, value)
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
     assert outcome.defect.exceptions == tuple(errors)
-    outcome = run(world, zip_(after(1, raises(errors[0])), free_sleep(9).ensure(raises(errors[1]))))
+    outcome = run(world, zip_(after(1, die(errors[0])), free_sleep(9).ensure(die(errors[1]))))
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
     assert outcome.defect.exceptions == tuple(errors)
@@ -445,7 +443,7 @@ def test_several_losers_that_die_become_an_exception_group(world: World) -> None
 
 def test_two_finalizers_of_one_loser_that_die_become_an_exception_group(world: World) -> None:
     errors = [Lost(1), Lost(2)]
-    loser = free_sleep(9).ensure(raises(errors[0])).ensure(raises(errors[1]))
+    loser = free_sleep(9).ensure(die(errors[0])).ensure(die(errors[1]))
     outcome = run(world, race(after(1, 1), loser))
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
@@ -455,7 +453,7 @@ def test_two_finalizers_of_one_loser_that_die_become_an_exception_group(world: W
 def test_a_failure_that_led_to_a_losers_death_is_its_context(world: World) -> None:
     failure = Lost("failure")
     error = Lost("defect")
-    value = gather([after(1, fail(failure)), free_sleep(9).ensure(raises(error))])
+    value = gather([after(1, fail(failure)), free_sleep(9).ensure(die(error))])
     assert run(world, value) == Died(error)
     assert error.__context__ is failure
 
@@ -463,8 +461,8 @@ def test_a_failure_that_led_to_a_losers_death_is_its_context(world: World) -> No
 @pytest.mark.parametrize(
     "value",
     [
-        gather([free_sleep(9).ensure(raises(Lost("late"))), free_sleep(9)]),
-        gather([after(1, raises(Lost("late"))), free_sleep(9).ensure(free_sleep(9))]),
+        gather([free_sleep(9).ensure(die(Lost("late"))), free_sleep(9)]),
+        gather([after(1, die(Lost("late"))), free_sleep(9).ensure(free_sleep(9))]),
     ],
     ids=["after the interrupt", "before the interrupt"],
 )
@@ -480,7 +478,7 @@ def test_a_defect_in_an_interrupted_run_is_logged(
 
     with caplog.at_level(logging.ERROR, "effactor.program"):
         world.run(body)
-    assert [str(r.exc_info[1]) for r in caplog.records if r.exc_info] == ["late"]
+    assert [str(record.exc_info[1]) for record in caplog.records if record.exc_info] == ["late"]
 
 
 # ------------------------------------------------------------ asks and calls of losers
@@ -680,7 +678,7 @@ def test_uninterruptible_branches_run_to_their_end_after_an_interrupt(
     world: World, name: str
 ) -> None:
     async def body(system: ActorSystem) -> None:
-        value = several(after(5, "a"), after(5, "b"))[name].uninterruptible().map(log.append)
+        value = combinators_of(after(5, "a"), after(5, "b"))[name].uninterruptible().map(log.append)
         task = asyncio.ensure_future(system.run_free(value))
         await asyncio.sleep(1)
         task.cancel()
@@ -873,7 +871,7 @@ def test_a_busy_branch_lets_the_others_run(world: World, name: str) -> None:
             yield from pure(n)
         yield from say("other")
 
-    run(world, several(busy(), other())[name])
+    run(world, combinators_of(busy(), other())[name])
     assert log == ["other"]
     assert len(turns) > 100
 

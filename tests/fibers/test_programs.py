@@ -88,7 +88,8 @@ def test_clock_chance_and_identity(world: World) -> None:
 def test_log_writes_with_fields(world: World, caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.INFO, "effactor.program"):
         run(world, free_log("info", "sold", sku="tea").then(free_log("debug", "not shown")))
-    assert [(r.levelname, r.getMessage()) for r in caplog.records] == [("INFO", "sold sku='tea'")]
+    assert caplog.messages == ["sold sku='tea'"]
+    assert caplog.records[0].levelname == "INFO"
 
 
 def double(n: int) -> int:

@@ -8,6 +8,7 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count
 from typing import Any
 
@@ -155,104 +156,103 @@ SECOND = free_sleep(1)
 def build(shape: Shape, history: History, inside: int | None, stoppable: bool) -> Any:
     """Make the program. *stoppable*: whether an interrupt of the whole may stop its steps."""
 
-    def made(part: Shape, within: int | None = inside, may: bool = stoppable) -> Program[Any, Any]:
-        value: Program[Any, Any] = build(part, history, within, may)
+    def part(
+        of: Shape, within: int | None = inside, is_stoppable: bool = stoppable
+    ) -> Program[Any, Any]:
+        value: Program[Any, Any] = build(of, history, within, is_stoppable)
         return value
 
     def release(number: int, how: str = "good") -> Program[Any]:
         over = SECOND.then(free_call(history.release, number))
         return over if how == "good" else over.then(die("release"))
 
-    kind = shape[0]
-    if kind == "step":
+    def acquire(within: int | None) -> int:
+        return history.acquire(next(history.numbers), within)
 
-        def step() -> None:
-            if stoppable:
-                history.steps.append(history.clock())
+    def record_step() -> None:
+        if stoppable:
+            history.steps.append(history.clock())
 
-        return SECOND.then(free_call(step))
-    if kind == "fail":
-        return SECOND.then(fail(Broken("failure")))
-    if kind == "die":
-        return SECOND.then(die("defect"))
-    if kind == "then":
-        return made(shape[1]).then(made(shape[2]))
-    if kind == "ensure":
+    def with_finalizer(body: Shape, how: str) -> Program[Any, Any]:
+        number = acquire(inside)
+        return part(body, number).ensure(release(number, how))
 
-        def ensured(_: object) -> Program[Any, Any]:
-            number = history.acquire(next(history.numbers), inside)
-            return made(shape[1], number).ensure(release(number, shape[2]))
+    def in_bracket(body: Shape, how: str, *, interruptible: bool) -> Program[Any, Any]:
+        def use_resource(number: int) -> Program[Any, Any]:
+            return part(body, number)
 
-        return pure(None).bind(ensured)
-    if kind == "bracket":
+        release_resource = partial(release, how=how)
+        if interruptible:  # its acquire must be one operation
+            acquiring = free_call(acquire, inside)
+            return Bracket(acquiring, use_resource, release_resource, interruptible=True)
+        return bracket(SECOND.map(lambda _: acquire(inside)), use_resource, release_resource)
 
-        def used(number: int) -> Program[Any, Any]:
-            return made(shape[1], number)
-
-        acquiring = SECOND.map(lambda _: history.acquire(next(history.numbers), inside))
-        if shape[3]:
-            one = free_call(lambda: history.acquire(next(history.numbers), inside))
-            held: Program[Any, Any] = Bracket(
-                one, used, lambda number: release(number, shape[2]), interruptible=True
-            )
-            return held
-        return bracket(acquiring, used, lambda number: release(number, shape[2]))
-    if kind == "scoped":
-
-        def opened(left: int, within: int | None) -> Program[Any, Any]:
-            if not left:
-                return made(shape[1], within)
-            acquiring = SECOND.map(lambda _: history.acquire(next(history.numbers), within))
-            resource = acquire_release(acquiring, lambda number: release(number, shape[3]))
-            return resource.bind(lambda number: opened(left - 1, number))
-
-        return scoped(pure(None).bind(lambda _: opened(shape[2], inside)))
-    if kind == "block":
-
-        @program
-        def block() -> Do[Any, Any]:
-            number = history.acquire(next(history.numbers), inside)
-            try:
-                return (yield from made(shape[1], number))
-            finally:
-                yield from release(number).uninterruptible()
-
-        return block()
-    if kind == "on_interrupt":
-
-        def region(_: object) -> Program[Any, Any]:
-            number = next(history.numbers)
-
-            def note(event: str) -> Program[None]:
-                return free_call(history.region, number, event)
-
-            inner = note("begins" if stoppable else "begins, masked").then(made(shape[1]))
-            return inner.on_interrupt(note("told")).ensure(note("over"))
-
-        return pure(None).bind(region)
-    if kind == "uninterruptible":
-        return made(shape[1], may=False).uninterruptible()
-    if kind == "attempt":
-        return made(shape[1]).attempt()
-    if kind == "exit":
-        return made(shape[1]).exit()
-    if kind == "timeout":
-        return made(shape[1]).timeout(shape[2])
-    if kind == "gather":
-        return gather([made(shape[1]), made(shape[2])])
-    if kind == "race":
-        return race(made(shape[1]), made(shape[2]))
-    assert kind == "fork"
+    def with_resources(body: Shape, how: str, left: int, within: int | None) -> Program[Any, Any]:
+        if not left:
+            return part(body, within)
+        resource = acquire_release(SECOND.map(lambda _: acquire(within)), partial(release, how=how))
+        return resource.bind(lambda number: with_resources(body, how, left - 1, number))
 
     @program
-    def forking() -> Do[Any, Any]:
+    def in_block(body: Shape) -> Do[Any, Any]:
+        number = acquire(inside)
+        try:
+            return (yield from part(body, number))
+        finally:
+            yield from release(number).uninterruptible()
+
+    def in_region(body: Shape) -> Program[Any, Any]:
+        number = next(history.numbers)
+
+        def note(event: str) -> Program[None]:
+            return free_call(history.region, number, event)
+
+        inner = note("begins" if stoppable else "begins, masked").then(part(body))
+        return inner.on_interrupt(note("told")).ensure(note("over"))
+
+    @program
+    def with_fork(forked: Shape, beside: Shape) -> Do[Any, Any]:
         # An interrupt reaches the fork when its scope ends: after what is inside has ended.
-        part: Program[Any, Any] = made(shape[1], may=False)
-        fiber = yield from part.fork()
-        yield from made(shape[2])
+        fiber = yield from part(forked, is_stoppable=False).fork()
+        yield from part(beside)
         return (yield from fiber.join())
 
-    return scoped(forking())
+    # `pure(None).bind(...)` delays the numbering of a resource or region until the program runs.
+    match shape:
+        case ("step",):
+            return SECOND.then(free_call(record_step))
+        case ("fail",):
+            return SECOND.then(fail(Broken("failure")))
+        case ("die",):
+            return SECOND.then(die("defect"))
+        case ("then", first, second):
+            return part(first).then(part(second))
+        case ("ensure", body, how):
+            return pure(None).bind(lambda _: with_finalizer(body, how))
+        case ("bracket", body, how, is_interruptible):
+            return in_bracket(body, how, interruptible=is_interruptible)
+        case ("scoped", body, resources, how):
+            return scoped(pure(None).bind(lambda _: with_resources(body, how, resources, inside)))
+        case ("block", body):
+            return in_block(body)
+        case ("on_interrupt", body):
+            return pure(None).bind(lambda _: in_region(body))
+        case ("uninterruptible", body):
+            return part(body, is_stoppable=False).uninterruptible()
+        case ("attempt", body):
+            return part(body).attempt()
+        case ("exit", body):
+            return part(body).exit()
+        case ("timeout", body, seconds):
+            return part(body).timeout(seconds)
+        case ("gather", first, second):
+            return gather([part(first), part(second)])
+        case ("race", first, second):
+            return race(part(first), part(second))
+        case ("fork", forked, beside):
+            return scoped(with_fork(forked, beside))
+        case _:
+            raise AssertionError(shape)
 
 
 Way = Callable[[Program[Any, Any], float], Program[Any, Any]]
@@ -337,12 +337,14 @@ def test_what_is_acquired_is_released_once_in_reverse_order_however_it_ends(
 # ------------------------------------------------------------ brackets
 
 
-def resource(name: str, acquire: float = 0, release: float = 0) -> tuple[Program[str], Any]:
+def resource(
+    name: str, acquire: float = 0, release: float = 0
+) -> tuple[Program[str], Callable[[str], Program[None]]]:
     """Return an acquire and a release that take their time and say what they did."""
     acquired = free_sleep(acquire).then(say("acquired", name)).then(pure(name))
 
-    def released(it: str) -> Program[None]:
-        return free_sleep(release).then(say("released", it))
+    def released(resource_name: str) -> Program[None]:
+        return free_sleep(release).then(say("released", resource_name))
 
     return acquired, released
 
@@ -357,7 +359,7 @@ def test_an_acquire_that_is_interrupted_continues_and_is_released_without_use(wo
     assert log == [("acquired", "tea"), ("released", "tea")]
 
 
-def test_a_use_that_is_interrupted_is_released_and_not_gone_on_with(world: World) -> None:
+def test_a_use_that_is_interrupted_is_released_and_does_not_continue(world: World) -> None:
     acquire, release = resource("tea", release=5)
     cancelled_after(world, 2, bracket(acquire, use, release).then(say("after")))
     assert log == [("acquired", "tea"), ("used", "tea"), ("released", "tea")]
@@ -455,11 +457,9 @@ def raise_frozen(text: str) -> None:
 def test_defects_of_finalizers_are_chained_as_python_does(world: World) -> None:
     value = die("use").ensure(die("inner")).ensure(pure(1)).ensure(die("outer"))
     defect = run(world, value).defect
-    assert [str(defect), str(defect.__context__), str(defect.__context__.__context__)] == [
-        "outer",
-        "inner",
-        "use",
-    ]
+    assert str(defect) == "outer"
+    assert str(defect.__context__) == "inner"
+    assert str(defect.__context__.__context__) == "use"
 
     def in_except() -> None:
         try:
@@ -468,11 +468,9 @@ def test_defects_of_finalizers_are_chained_as_python_does(world: World) -> None:
             raise Broken("outer")  # noqa: B904 - the context is what is tested
 
     defect = run(world, die("use").ensure(pure(None).map(lambda _: in_except()))).defect
-    assert [str(defect), str(defect.__context__), str(defect.__context__.__context__)] == [
-        "outer",
-        "inner",
-        "use",
-    ]
+    assert str(defect) == "outer"
+    assert str(defect.__context__) == "inner"
+    assert str(defect.__context__.__context__) == "use"
 
 
 def test_one_defect_raised_by_program_and_finalizers_has_no_circle_of_contexts(
@@ -674,14 +672,15 @@ def test_branches_forks_and_runs_are_scopes(world: World) -> None:
         yield from work("run")
 
     run(world, main())
-    kinds = [[what, name] for name in ("branch", "fork", "run") for what in ("acquired", "end of")]
-    for number, name in enumerate(("branch", "fork", "run")):
-        kinds.insert(3 * number + 2, ["released", name])
-    assert [list(entry) for entry in log] == kinds
+    assert log == [
+        (event, name)
+        for name in ("branch", "fork", "run")
+        for event in ("acquired", "end of", "released")
+    ]
 
 
 def test_a_resource_outlives_the_bracket_it_was_acquired_in(world: World) -> None:
-    inner = bracket(*_used_with(resource("inner"), acquire_release(*resource("scope"))))
+    inner = while_holding("inner", acquire_release(*resource("scope")))
     run(world, scoped(inner).then(say("after")))
     assert log == [
         ("acquired", "inner"),
@@ -692,12 +691,9 @@ def test_a_resource_outlives_the_bracket_it_was_acquired_in(world: World) -> Non
     ]
 
 
-def _used_with(of: tuple[Program[str], Any], used: Program[Any]) -> tuple[Any, Any, Any]:
-
-    def use_it(_: str) -> Program[Any]:
-        return used
-
-    return of[0], use_it, of[1]
+def while_holding(name: str, work: Program[Any], release_time: float = 0) -> Program[Any]:
+    acquire, release = resource(name, release=release_time)
+    return bracket(acquire, lambda _: work, release)
 
 
 @pytest.mark.parametrize("end", [pure("fine"), fail("no"), die("no"), never()])
@@ -789,7 +785,7 @@ class Keeper(Actor[str]):
     def keep(self, message: str) -> Do[str, Any]:
         yield from acquire_release(*resource("scope", release=0.1))
         yield from never().ensure(free_sleep(0.2).then(say("fork ended"))).fork()
-        yield from bracket(*_used_with(resource("bracket", release=0.1), never()))
+        yield from while_holding("bracket", never(), release_time=0.1)
         return message
 
 

@@ -136,7 +136,7 @@ def test_an_interrupted_program_asks_for_its_finalizers() -> None:
     assert stepping.outcome == Interrupted()
 
 
-def test_a_program_given_up_performs_nothing_any_more() -> None:
+def test_a_closed_program_performs_nothing_any_more() -> None:
     log: list[str] = []
 
     @program
@@ -153,7 +153,7 @@ def test_a_program_given_up_performs_nothing_any_more() -> None:
 
 
 @pytest.mark.parametrize("raised", [asyncio.CancelledError(), Odd(), ValueError()])
-def test_giving_up_closes_every_block_whatever_one_of_them_raises(raised: BaseException) -> None:
+def test_close_closes_every_block_whatever_one_of_them_raises(raised: BaseException) -> None:
     log: list[str] = []
 
     @program
@@ -252,7 +252,10 @@ def test_on_request_sees_each_request_and_may_complete_it_at_once() -> None:
     assert stepping.requests == (seen[-1],)
     seen[-1].answer(5)
     assert isinstance(stepping.outcome, Succeeded)
-    assert " ".join(map(repr, stepping.outcome.value)) == (
-        "Succeeded(value=1) FailedWith(error='no') Died(defect=KeyError(3)) "
-        "FailedWith(error=Timeout(1, 'call')) Succeeded(value=5)"
-    )
+    assert [repr(outcome) for outcome in stepping.outcome.value] == [
+        "Succeeded(value=1)",
+        "FailedWith(error='no')",
+        "Died(defect=KeyError(3))",
+        "FailedWith(error=Timeout(1, 'call'))",
+        "Succeeded(value=5)",
+    ]

@@ -64,10 +64,11 @@ def die(error: BaseException) -> Program[Any]:
 
 
 def run(world: World, value: Any) -> Exit[Any, Any]:
-    return timed(world, value)[0]
+    outcome, _ = timed(world, value)
+    return outcome
 
 
-def after_a_while(seconds: float) -> Any:
+def about(seconds: float) -> Any:
     return pytest.approx(seconds, abs=0.5)
 
 
@@ -81,7 +82,7 @@ def with_worker(world: World, make: Callable[[ActorRef[Any]], Any]) -> Any:
     return world.run(body)
 
 
-def failed_in_time(outcome: Exit[Any, Any], seconds: float) -> bool:
+def timed_out_after(outcome: Exit[Any, Any], seconds: float) -> bool:
     return (
         isinstance(outcome, FailedWith)
         and isinstance(outcome.error, Timeout)
@@ -124,8 +125,8 @@ def test_a_defect_in_time_is_the_wholes(world: World, kind: str) -> None:
 def test_a_program_is_interrupted_when_its_time_is_over(world: World, kind: str) -> None:
     slow = free_sleep(99).then(say("never")).ensure(say("cleaned"))
     outcome, took = timed(world, limited(kind, slow.named("slow"), 2.5))
-    assert failed_in_time(outcome, 2.5)
-    assert took == after_a_while(2.5)
+    assert timed_out_after(outcome, 2.5)
+    assert took == about(2.5)
     assert log == ["cleaned"]
     assert isinstance(outcome, FailedWith)
     assert str(outcome.error) == "slow did not end within 2.5 s"
@@ -140,14 +141,14 @@ def test_its_finalizers_run_before_it_fails(world: World, kind: str) -> None:
     outcome, took = timed(world, limited(kind, slow, 1).lash(lambda _: say("failed")))
     assert outcome == Succeeded(None)
     assert log == ["acquire", "release", "failed"]
-    assert took == after_a_while(4)
+    assert took == about(4)
 
 
 def test_zero_seconds_let_it_run_until_it_first_waits(world: World, kind: str) -> None:
     assert run(world, limited(kind, say("a").then(say("b")).then(pure(1)), 0)) == Succeeded(1)
     assert log == ["a", "b"]
     outcome = run(world, limited(kind, say("c").then(free_sleep(0)).then(say("never")), 0))
-    assert failed_in_time(outcome, 0)
+    assert timed_out_after(outcome, 0)
     assert log == ["a", "b", "c"]
 
 
@@ -160,30 +161,30 @@ def test_the_inner_limit_counts_if_it_is_shorter(world: World, kind: str) -> Non
     inner = limited(kind, free_sleep(99), 1)
     outcome, took = timed(world, limited(kind, inner.lash(lambda _: pure("inner")), 2))
     assert outcome == Succeeded("inner")
-    assert took == after_a_while(1)
+    assert took == about(1)
 
 
 def test_the_outer_limit_counts_if_it_is_shorter(world: World, kind: str) -> None:
     inner = limited(kind, free_sleep(99).ensure(say("cleaned")), 5).lash(lambda _: say("never"))
     outcome, took = timed(world, limited(kind, inner, 1))
-    assert failed_in_time(outcome, 1)
-    assert took == after_a_while(1)
+    assert timed_out_after(outcome, 1)
+    assert took == about(1)
     assert log == ["cleaned"]
 
 
 def test_an_uninterruptible_program_runs_to_its_end_and_then_fails(world: World, kind: str) -> None:
     value = limited(kind, free_sleep(3).then(say("saved")).uninterruptible(), 1)
     outcome, took = timed(world, value)
-    assert failed_in_time(outcome, 1)
+    assert timed_out_after(outcome, 1)
     assert log == ["saved"]
-    assert took == after_a_while(3)
+    assert took == about(3)
 
 
 def test_an_uninterruptible_failure_that_comes_too_late_is_a_timeout(
     world: World, kind: str
 ) -> None:
     value = limited(kind, free_sleep(3).then(fail("late")).uninterruptible(), 1)
-    assert failed_in_time(run(world, value), 1)
+    assert timed_out_after(run(world, value), 1)
 
 
 @pytest.mark.parametrize("masked", [True, False])
@@ -199,8 +200,8 @@ def test_a_defect_goes_before_the_timeout(
 
 def test_a_limit_inside_of_an_uninterruptible_program_interrupts(world: World, kind: str) -> None:
     outcome, took = timed(world, limited(kind, free_sleep(99), 1).uninterruptible())
-    assert failed_in_time(outcome, 1)
-    assert took == after_a_while(1)
+    assert timed_out_after(outcome, 1)
+    assert took == about(1)
 
 
 def test_a_limit_inside_of_a_finalizer_interrupts(world: World, kind: str) -> None:
@@ -208,7 +209,7 @@ def test_a_limit_inside_of_a_finalizer_interrupts(world: World, kind: str) -> No
     outcome, took = timed(world, race(free_sleep(99).ensure(finalizer), free_sleep(1)))
     assert outcome == Succeeded(None)
     assert log == ["gave up"]
-    assert took == after_a_while(2)
+    assert took == about(2)
 
 
 def test_all_branches_inside_are_interrupted_together(world: World, kind: str) -> None:
@@ -216,9 +217,9 @@ def test_all_branches_inside_are_interrupted_together(world: World, kind: str) -
         return free_sleep(99).ensure(free_sleep(1).then(say(f"cleaned {n}")))
 
     outcome, took = timed(world, limited(kind, gather([branch(1), branch(2)]), 1))
-    assert failed_in_time(outcome, 1)
+    assert timed_out_after(outcome, 1)
     assert log == ["cleaned 1", "cleaned 2"]
-    assert took == after_a_while(2)
+    assert took == about(2)
 
 
 def test_a_call_inside_is_cancelled_and_awaited(
@@ -232,9 +233,9 @@ def test_a_call_inside_is_cancelled_and_awaited(
             log.append("call ended")
 
     outcome, took = timed(world, limited(kind, free_call(slow), 1))
-    assert failed_in_time(outcome, 1)
+    assert timed_out_after(outcome, 1)
     assert log == ["call ended"]
-    assert took == after_a_while(2)
+    assert took == about(2)
     assert caplog.records == []
 
 
@@ -275,7 +276,7 @@ def test_an_interrupt_from_outside_comes_before_the_timeout(
         return clock() - before
 
     # The time is over while the finalizer runs; that interrupts nothing any more.
-    assert world.run(body) == after_a_while(5)
+    assert world.run(body) == about(5)
     assert log == ["cleaned"]
 
 
@@ -305,7 +306,7 @@ def test_a_busy_program_is_interrupted_in_its_next_turn(world: World, kind: str)
             yield from pure(None)
 
     value = race(limited(kind, busy(), 0), never())
-    assert failed_in_time(run(world, value), 0)
+    assert timed_out_after(run(world, value), 0)
 
 
 @pytest.mark.parametrize("end", ["success", "failure", "defect", "loss", "interrupt"])
@@ -347,7 +348,7 @@ def test_thousands_of_limits_within_each_other_need_no_recursion(
     for _ in range(depth):
         deep = limited(kind, deep, 50_000)
     assert run(world, deep) == Succeeded(None)
-    assert failed_in_time(run(world, limited(kind, deep, 1000)), 1000)
+    assert timed_out_after(run(world, limited(kind, deep, 1000)), 1000)
     assert run(world, race(deep, free_sleep(1000).then(pure("won")))) == Succeeded("won")
     assert log == ["cleaned"] * 3
 
@@ -357,11 +358,12 @@ def test_thousands_of_limits_within_each_other_need_no_recursion(
 
 def ask_ends(worker: ActorRef[Any], text: str) -> Program[None, Any]:
     """Ask for work of 50 s, and log how that ended."""
-    return (
-        free_ask(worker, Work(text, 50))
-        .exit()
-        .bind(lambda end: say(type(end.error if isinstance(end, FailedWith) else end).__name__))
-    )
+
+    def say_how(outcome: Exit[Any, Any]) -> Program[None]:
+        ending = outcome.error if isinstance(outcome, FailedWith) else outcome
+        return say(type(ending).__name__)
+
+    return free_ask(worker, Work(text, 50)).exit().bind(say_how)
 
 
 def test_an_ask_in_a_fork_that_lives_on_ends_with_the_deadline(world: World) -> None:
@@ -375,7 +377,7 @@ def test_an_ask_in_a_fork_that_lives_on_ends_with_the_deadline(world: World) -> 
         await system.run_free(make(worker))
         return clock() - before
 
-    assert world.run(body) == after_a_while(5)
+    assert world.run(body) == about(5)
     assert log == ["begin x", "AskTimeout"]
 
 
@@ -410,11 +412,11 @@ def test_what_must_not_be_interrupted_is_not_limited_by_a_deadline(
             asking = free_ask(await system.spawn(lambda: Relay(worker)), Pass(0))
         return await system.run_free(UNLIMITED[where](asking).deadline(5).exit())
 
-    assert failed_in_time(world.run(body), 5)
+    assert timed_out_after(world.run(body), 5)
     assert log == ["begin x", "end x", "Succeeded"]
 
 
-def test_nor_is_it_in_a_fork(world: World) -> None:
+def test_a_finalizer_in_a_fork_is_not_limited_by_a_deadline(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker: ActorRef[Any] = await system.spawn(Worker)
         forking = free_sleep(1).ensure(ask_ends(worker, "x")).fork().deadline(5)
@@ -434,7 +436,7 @@ def test_a_deadline_of_a_finalizers_own_limits_it(world: World, inner: float) ->
         await system.run_free(pure(1).ensure(release).deadline(0.5).exit())
         return clock() - before
 
-    assert world.run(body) == after_a_while(inner)
+    assert world.run(body) == about(inner)
 
 
 def test_a_later_deadline_in_a_fork_does_not_lengthen_an_earlier_one(world: World) -> None:
@@ -446,7 +448,7 @@ def test_a_later_deadline_in_a_fork_does_not_lengthen_an_earlier_one(world: Worl
         await system.run_free(forking.bind(lambda fiber: fiber.join()))
         return clock() - before
 
-    assert world.run(body) == after_a_while(5)
+    assert world.run(body) == about(5)
     assert log == ["begin x", "AskTimeout"]
 
 
@@ -454,8 +456,8 @@ def test_an_earlier_deadline_further_in_interrupts_in_a_fork_of_a_later_one(worl
     forking = free_sleep(50).deadline(2).exit().fork().deadline(5)
     outcome, took = timed(world, forking.bind(lambda fiber: fiber.join()))
     assert isinstance(outcome, Succeeded)
-    assert failed_in_time(outcome.value, 2)
-    assert took == after_a_while(2)
+    assert timed_out_after(outcome.value, 2)
+    assert took == about(2)
 
 
 def test_an_ask_inside_ends_by_the_interrupt_and_not_by_its_own_timeout(world: World) -> None:
@@ -463,7 +465,7 @@ def test_an_ask_inside_ends_by_the_interrupt_and_not_by_its_own_timeout(world: W
         worker: ActorRef[Any] = await system.spawn(Worker)
         return await system.run_free(ask_ends(worker, "x").deadline(5).exit())
 
-    assert failed_in_time(world.run(body), 5)
+    assert timed_out_after(world.run(body), 5)
     assert log == ["begin x"]
 
 
@@ -480,10 +482,10 @@ def test_an_asks_own_timeout_counts_if_it_is_shorter(
         return outcome, clock() - before
 
     outcome, took = world.run(body)
-    assert took == after_a_while(expected)
+    assert took == about(expected)
     assert isinstance(outcome, FailedWith)
     assert isinstance(outcome.error, AskTimeout)
-    assert outcome.error.timeout == after_a_while(expected)
+    assert outcome.error.timeout == about(expected)
 
 
 def test_after_the_program_its_deadline_binds_nobody(world: World) -> None:
@@ -509,7 +511,7 @@ def test_an_interrupt_that_overtakes_a_timeout_logs_what_dies(
 
     with caplog.at_level(logging.ERROR, "effactor.program"):
         world.run(body)
-    assert [str(r.exc_info[1]) for r in caplog.records if r.exc_info] == ["late"]
+    assert [str(record.exc_info[1]) for record in caplog.records if record.exc_info] == ["late"]
 
 
 # ------------------------------------------------------------ from actor to actor
@@ -560,7 +562,7 @@ def test_the_asks_of_a_handlers_program_inherit_the_askers_deadline(
 
     outcome, seen = world.run(body)
     # In the tick in which all of them are over, either may come first.
-    assert failed_in_time(outcome, 5) or isinstance(outcome.error, HandlerFailed)
+    assert timed_out_after(outcome, 5) or isinstance(outcome.error, HandlerFailed)
     assert seen == ["begin x", "AskTimeout"]
 
 
@@ -600,7 +602,7 @@ async def test_who_recovers_from_an_os_error_means_no_timeout(
 
 async def test_refining_os_errors_leaves_a_timeout_a_defect(system: ActorSystem) -> None:
     refined = [free_call(ask_in_vain).refine(kind).exit() for kind in (OSError, TimeoutError)]
-    assert [type(await system.run_free(each)) for each in refined] == [Died, FailedWith]
+    assert [type(await system.run_free(value)) for value in refined] == [Died, FailedWith]
 
 
 @pytest.mark.parametrize("error", [AskTimeout("/far", "m", 1), Timeout(1, "a program")])
@@ -609,7 +611,8 @@ def test_a_decider_for_os_errors_is_not_for_timeouts(error: Exception) -> None:
         return OneForOneStrategy(decider={kind: Directive.STOP}).decide(error)
 
     assert directive(OSError) is Directive.RESTART
-    assert directive(TimeoutError) is directive(Exception) is Directive.STOP
+    assert directive(TimeoutError) is Directive.STOP
+    assert directive(Exception) is Directive.STOP
 
 
 class Read(Message[None, OSError]):
@@ -629,4 +632,4 @@ def test_a_timeout_in_a_handler_is_no_os_error_that_the_message_declares(world: 
         return (await system.run_free(free_ask(ref, Read()).attempt())).failure()
 
     assert isinstance(world.run(body), HandlerFailed)
-    assert log == ["read"]  # nor one after which it is tried again
+    assert log == ["read"]  # the middleware has not retried it as an OSError either

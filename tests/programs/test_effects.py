@@ -84,7 +84,8 @@ def test_handlers_are_values() -> None:
     assert hash(one) == hash(same)
     assert one != handle(on(Count)(length), on(Sql)(rows))
     assert pickle.loads(pickle.dumps(one)) == one
-    assert on(Sql)(rows) == handle(Sql)(rows) == handle(on(Sql)(rows))
+    assert on(Sql)(rows) == handle(Sql)(rows)
+    assert on(Sql)(rows) == handle(on(Sql)(rows))
     assert one(perform(Sql("x"))) == same(perform(Sql("x")))
     handled = one(perform(Sql("x")))
     assert run_free(pickle.loads(pickle.dumps(handled))) == ["x"]
@@ -305,11 +306,13 @@ def test_the_dry_run_records_only_requests_that_nobody_in_the_program_answers() 
     answers = {service(Memory): pure(Memory(4))}
     trace = dry_run(provide(3)(service(Memory)), answers=answers)
     assert [record.kind for record in trace.records] == ["perform", "reply", "end"]
-    assert [r.kind for r in dry_run(provide(Memory())(service(Memory))).records] == ["end"]
+    assert [record.kind for record in dry_run(provide(Memory())(service(Memory))).records] == [
+        "end"
+    ]
 
 
 def test_the_dry_run_handles_several_effects_at_once() -> None:
-    value = perform(Sql("ab")).bind(lambda found: perform(Count(found[0])))
+    value = perform(Sql("ab")).bind(lambda texts: perform(Count(texts[0])))
     assert dry_run(handle(on(Sql)(rows), on(Count)(length))(value)).outcome == Succeeded(2)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from traceback import extract_tb
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import pytest
 from every_interpreter import Interpreter, in_every_interpreter
@@ -25,33 +25,33 @@ if TYPE_CHECKING:
 
 
 @program
-def yielding_from(operand: Any) -> Do[object]:
-    result: object = yield from operand
+def yielding_from(operand: object) -> Do[object]:
+    result = yield from cast("Do[object]", operand)
     return result
 
 
 @program
-def after_a_failure(operand: Any) -> Do[object, str]:
+def after_a_failure(operand: object) -> Do[object, str]:
     try:
         yield from fail("no")
     except Failed:
-        result: object = yield from operand
+        result = yield from cast("Do[object]", operand)
         return result
     return None
 
 
-def undecorated(operand: Any) -> Do[object]:
-    result: object = yield from operand
+def undecorated(operand: object) -> Do[object]:
+    result = yield from cast("Do[object]", operand)
     return result
 
 
 @program
-def in_an_undecorated_generator(operand: Any) -> Do[object]:
+def in_an_undecorated_generator(operand: object) -> Do[object]:
     return (yield from undecorated(operand))
 
 
 @program
-def before_a_finalizer(operand: Any) -> Do[object]:
+def before_a_finalizer(operand: object) -> Do[object]:
     try:
         return (yield from undecorated(operand))
     finally:
@@ -132,7 +132,7 @@ def test_the_error_comes_from_any_position_in_a_block_and_has_its_line(
     with pytest.raises(TypeError, match=CURES[name]) as raised:
         run_free(block(operands[name]))
     lines = [frame.line for frame in extract_tb(raised.value.__traceback__)]
-    assert "result: object = yield from operand" in lines
+    assert 'result = yield from cast("Do[object]", operand)' in lines
 
 
 @pytest.mark.parametrize(

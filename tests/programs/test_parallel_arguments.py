@@ -204,7 +204,7 @@ def test_what_an_iterator_raises_itself_is_not_hidden() -> None:
 
 
 def test_an_iterator_is_read_once_and_at_once() -> None:
-    made = iter([pure(1), pure(2)])
-    value = gather(made)
-    assert list(made) == []
+    programs = iter([pure(1), pure(2)])
+    value = gather(programs)
+    assert list(programs) == []
     assert value == gather([pure(1), pure(2)])

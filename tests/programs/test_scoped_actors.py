@@ -66,7 +66,7 @@ def test_scoped_stops_what_it_spawned_last_first_and_waits(world: World) -> None
 
 
 def test_an_actor_outlives_what_was_acquired_after_it(world: World) -> None:
-    resource = acquire_release(pure("r"), lambda it: free_call(log.append, f"{it} released"))
+    resource = acquire_release(pure("r"), lambda name: free_call(log.append, f"{name} released"))
     run(world, scoped(spawn("a").then(resource).then(spawn("b"))))
     assert log == ["b stopped", "r released", "a stopped", "run ended"]
 
@@ -86,7 +86,8 @@ def test_branches_and_forks_inside_spawn_into_the_scope(world: World) -> None:
     def inside() -> Do[None, Any]:
         yield from gather([spawn("a"), spawn("b")])
         yield from free_lookup("/a")
-        yield from (yield from spawn("c").fork()).join()
+        fiber = yield from spawn("c").fork()
+        yield from fiber.join()
         yield from free_lookup("/c")
         log.append("all there")
 

@@ -159,7 +159,7 @@ def test_every_node_is_a_value(value: Program[Any]) -> None:
     restored = pickle.loads(pickle.dumps(value))
     assert restored == value
     assert hash(restored) == hash(value)
-    assert sum(other == value for other in EVERY) == 1
+    assert EVERY.count(value) == 1
     assert repr(restored) == repr(value)
     assert value != 3
 
@@ -195,7 +195,8 @@ def test_refs_are_values(text: str, one: int, two: int) -> None:
     a: ActorRef[Any] = ActorRef(path, one, Unbound(path))
     b: ActorRef[Any] = ActorRef(path, two, Unbound("other"))
     assert (a == b) == (one == two)
-    assert (hash(a) == hash(b)) >= (one == two)
+    if one == two:
+        assert hash(a) == hash(b)
     assert pickle.loads(pickle.dumps(a)) == a
 
 
@@ -239,7 +240,7 @@ def test_yield_for_yield_from_gives_advice() -> None:
 
 
 def test_yield_of_a_program_is_what_the_type_checkers_refuse() -> None:
-    """At run time it cannot be told from `yield from`; see tests/typing."""
+    """At run time it works like `yield from`; see tests/typing."""
 
     @program
     def wrong() -> Any:
@@ -367,12 +368,12 @@ def test_generic_values_may_be_made_with_their_types_written_out() -> None:
 
 def test_a_part_in_many_places_is_looked_at_once() -> None:
     def doubled(times: int) -> Program[Any, Any, Any]:
-        it: Program[Any, Any, Any] = free_now()
+        tree: Program[Any, Any, Any] = free_now()
         for _ in range(times):
-            it = zip_(it, it)
-        return it
+            tree = zip_(tree, tree)
+        return tree
 
-    # more ways to the inmost program than can be walked
+    # Each has 2**60 paths to its innermost program.
     one = doubled(60)
     two = doubled(60)
     assert one == two
@@ -392,4 +393,4 @@ def test_a_part_that_is_used_many_times_is_walked_once(monkeypatch: pytest.Monke
 
     monkeypatch.setattr(_structure, "fields", counted)
     pickle.dumps(whole)
-    assert sum(node is part for node in walked) <= 3
+    assert len([node for node in walked if node is part]) <= 3

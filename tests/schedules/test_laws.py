@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import operator
 import pickle
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, TypeAlias
@@ -42,13 +44,25 @@ leaves: st.SearchStrategy[AnySchedule] = st.one_of(
 )
 
 
+def in_turn(first: AnySchedule, second: AnySchedule) -> AnySchedule:
+    return first.then(second)
+
+
+def only_while(schedule: AnySchedule, predicate: Callable[[int], bool]) -> AnySchedule:
+    return schedule.while_(predicate)
+
+
+def limited_to(schedule: AnySchedule, limit: float) -> AnySchedule:
+    return schedule.up_to(limit)
+
+
 def combine(inner: st.SearchStrategy[AnySchedule]) -> st.SearchStrategy[AnySchedule]:
     return st.one_of(
-        st.tuples(inner, inner).map(lambda t: t[0] & t[1]),
-        st.tuples(inner, inner).map(lambda t: t[0] | t[1]),
-        st.tuples(inner, inner).map(lambda t: t[0].then(t[1])),
-        st.tuples(inner, st.sampled_from([is_even, is_small])).map(lambda t: t[0].while_(t[1])),
-        st.tuples(inner, seconds).map(lambda t: t[0].up_to(t[1])),
+        st.builds(operator.and_, inner, inner),
+        st.builds(operator.or_, inner, inner),
+        st.builds(in_turn, inner, inner),
+        st.builds(only_while, inner, st.sampled_from([is_even, is_small])),
+        st.builds(limited_to, inner, seconds),
     )
 
 
@@ -63,7 +77,7 @@ class Circumstances:
     chances: list[float]
     durations: list[float]
 
-    def see(self, schedule: AnySchedule) -> list[float]:
+    def delays_of(self, schedule: AnySchedule) -> list[float]:
         return schedule.delays(
             inputs=self.inputs, chance=self.chances, durations=self.durations, limit=20
         )
@@ -80,61 +94,61 @@ circumstances = st.builds(
 
 @given(schedules, schedules, circumstances)
 def test_both_and_either_are_commutative(a: Any, b: Any, world: Circumstances) -> None:
-    assert world.see(a & b) == world.see(b & a)
-    assert world.see(a | b) == world.see(b | a)
+    assert world.delays_of(a & b) == world.delays_of(b & a)
+    assert world.delays_of(a | b) == world.delays_of(b | a)
 
 
 @given(schedules, schedules, schedules, circumstances)
 def test_both_either_and_then_are_associative(a: Any, b: Any, c: Any, world: Circumstances) -> None:
-    assert world.see((a & b) & c) == world.see(a & (b & c))
-    assert world.see((a | b) | c) == world.see(a | (b | c))
-    assert world.see(a.then(b).then(c)) == world.see(a.then(b.then(c)))
+    assert world.delays_of((a & b) & c) == world.delays_of(a & (b & c))
+    assert world.delays_of((a | b) | c) == world.delays_of(a | (b | c))
+    assert world.delays_of(a.then(b).then(c)) == world.delays_of(a.then(b.then(c)))
 
 
 @given(schedules, circumstances)
 def test_both_and_either_are_idempotent_even_with_jitter(a: Any, world: Circumstances) -> None:
-    assert world.see(a & a) == world.see(a)
-    assert world.see(a | a) == world.see(a)
+    assert world.delays_of(a & a) == world.delays_of(a)
+    assert world.delays_of(a | a) == world.delays_of(a)
 
 
 @given(schedules, circumstances)
 def test_what_never_recurs_ends_both_and_is_neutral_in_the_others(
     a: Any, world: Circumstances
 ) -> None:
-    assert world.see(recurs(0)) == []
-    assert world.see(recurs(0) & a) == []
-    assert world.see(recurs(0) | a) == world.see(a)
-    assert world.see(a.then(recurs(0))) == world.see(a)
+    assert world.delays_of(recurs(0)) == []
+    assert world.delays_of(recurs(0) & a) == []
+    assert world.delays_of(recurs(0) | a) == world.delays_of(a)
+    assert world.delays_of(a.then(recurs(0))) == world.delays_of(a)
 
 
 @given(schedules, circumstances)
 def test_what_always_recurs_at_once_is_neutral_in_both(a: Any, world: Circumstances) -> None:
-    assert world.see(spaced(0) & a) == world.see(a)
+    assert world.delays_of(spaced(0) & a) == world.delays_of(a)
 
 
 @given(counts, counts, circumstances)
 def test_counts_combine_as_their_minimum_maximum_and_sum(
     a: int, b: int, world: Circumstances
 ) -> None:
-    assert world.see(recurs(a)) == [0.0] * a
-    assert world.see(recurs(a) & recurs(b)) == world.see(recurs(min(a, b)))
-    assert world.see(recurs(a) | recurs(b)) == world.see(recurs(max(a, b)))
-    assert world.see(recurs(a).then(recurs(b))) == world.see(recurs(a + b))
+    assert world.delays_of(recurs(a)) == [0.0] * a
+    assert world.delays_of(recurs(a) & recurs(b)) == world.delays_of(recurs(min(a, b)))
+    assert world.delays_of(recurs(a) | recurs(b)) == world.delays_of(recurs(max(a, b)))
+    assert world.delays_of(recurs(a).then(recurs(b))) == world.delays_of(recurs(a + b))
 
 
 @given(schedules, circumstances)
 def test_a_limit_changes_nothing_before_it(a: Any, world: Circumstances) -> None:
-    whole = world.see(a)
+    whole = world.delays_of(a)
     for limited in (a.while_(is_small), a.up_to(3), a & recurs(3)):
-        seen = world.see(limited)
+        seen = world.delays_of(limited)
         assert seen == whole[: len(seen)]
-    assert len(world.see(a & recurs(3))) == min(3, len(whole))
+    assert len(world.delays_of(a & recurs(3))) == min(3, len(whole))
 
 
 @given(schedules, seconds, circumstances)
 def test_nothing_begins_later_than_the_limit(a: Any, limit: float, world: Circumstances) -> None:
     elapsed = world.durations[0]
-    for delay, duration in zip(world.see(a.up_to(limit)), world.durations[1:], strict=False):
+    for delay, duration in zip(world.delays_of(a.up_to(limit)), world.durations[1:], strict=False):
         assert elapsed + delay <= limit + 1e-6
         elapsed += delay + duration
 
@@ -146,18 +160,18 @@ def test_a_schedule_that_needs_no_time_or_chance_does_not_look_at_it(
     other = Circumstances(world.inputs, [0.25] * ROUNDS, [7.0] * ROUNDS)
     if not a.needs_time:
         other.chances = world.chances
-        assert world.see(a) == other.see(a)
+        assert world.delays_of(a) == other.delays_of(a)
     if not a.needs_time and not a.needs_chance:
         other.chances = [0.25] * ROUNDS
-        assert world.see(a) == other.see(a)
+        assert world.delays_of(a) == other.delays_of(a)
     if not a.needs_input:
         other = Circumstances([1] * ROUNDS, world.chances, world.durations)
-        assert world.see(a) == other.see(a)
+        assert world.delays_of(a) == other.delays_of(a)
 
 
 @given(schedules, circumstances)
 def test_a_schedule_is_never_used_up(a: Any, world: Circumstances) -> None:
-    assert world.see(a) == world.see(a)
+    assert world.delays_of(a) == world.delays_of(a)
 
 
 @given(schedules)
@@ -215,6 +229,6 @@ def test_what_is_listed_is_what_is_waited(retried: bool, a: Any, world: Circumst
         },
     )
     world.chances = [0.5] * ROUNDS
-    listed = world.see(limited)
+    listed = world.delays_of(limited)
     assert clock.waited == pytest.approx([delay for delay in listed if delay > 0])
     assert ROUNDS - len(list(clock.inputs)) == len(listed) + 1

@@ -70,7 +70,8 @@ def test_exponential_grows_by_its_factor_up_to_its_cap() -> None:
 
 def test_exponential_without_a_cap_stays_a_time_that_can_be_waited() -> None:
     grown = exponential(1).delays(2000)
-    assert max(grown) == grown[-1] == 1e9
+    assert max(grown) == 1e9
+    assert grown[-1] == 1e9
     assert exponential(0).delays(2000) == [0.0] * 2000
     assert exponential(5e9).delays(2) == [5e9, 5e9]
 
@@ -144,7 +145,8 @@ def test_a_repr_has_parentheses_only_where_they_are_needed() -> None:
     a = recurs(1)
     b = spaced(2)
     c = fixed(0.5)
-    assert repr(a & (b & c)) == repr((a & b) & c) == "recurs(1) & spaced(2) & fixed(0.5)"
+    assert repr(a & (b & c)) == "recurs(1) & spaced(2) & fixed(0.5)"
+    assert repr((a & b) & c) == "recurs(1) & spaced(2) & fixed(0.5)"
     assert repr((a | b) & c) == "(recurs(1) | spaced(2)) & fixed(0.5)"
     assert repr((a & b) | c) == "recurs(1) & spaced(2) | fixed(0.5)"
     assert repr((a & b).then(b | c).then(a)) == (
@@ -159,10 +161,18 @@ def test_a_repr_has_parentheses_only_where_they_are_needed() -> None:
 
 def test_different_schedules_differ() -> None:
     every = [
-        recurs(1), recurs(2), spaced(1), fixed(1), exponential(1), exponential(1, 3),
-        recurs(1) & spaced(1), recurs(1) | spaced(1), recurs(1).then(spaced(1)),
-        recurs(1).up_to(1), recurs(1).while_(is_busy),
-    ]  # fmt: skip
+        recurs(1),
+        recurs(2),
+        spaced(1),
+        fixed(1),
+        exponential(1),
+        exponential(1, 3),
+        recurs(1) & spaced(1),
+        recurs(1) | spaced(1),
+        recurs(1).then(spaced(1)),
+        recurs(1).up_to(1),
+        recurs(1).while_(is_busy),
+    ]
     assert len(set(every)) == len(every)
     assert spaced(1) == spaced(1.0)
 

@@ -37,7 +37,9 @@ class Excuse(AgentActor[Exception, bytes]):
     """From an exception to bytes."""
 
 
-count, write, excuse = agent(Count), agent(Write), agent(Excuse)
+count = agent(Count)
+write = agent(Write)
+excuse = agent(Excuse)
 assert_type(count, Flow[str, int])
 assert_type(agent(Count, timeout=1), Flow[str, int])
 assert_type(agent(lambda: Count()), Flow[str, int])  # noqa: PLW0108 - a factory
@@ -106,7 +108,8 @@ assert_type(at_least(1, *many), Flow[str, QuorumResult[int]])
 zip_all(*many).to_program([1, 2])  # type: ignore[list-item]  # pyright: ignore[reportArgumentType]
 
 # ------------------------------------------------------------ five, each of its own type; six
-numbers, words = count.map(later), count.map(str)
+numbers = count.map(later)
+words = count.map(str)
 assert_type(
     broadcast(count, words, numbers, count, words), Flow[str, tuple[int, str, bytes, int, str]]
 )
@@ -147,7 +150,8 @@ class Editor(AgentActor[QuorumResult[int], LayerOutput[str]]):
     """From proposals to a result with a directive."""
 
 
-longest, edited = moa_layer([Count], Longest), moa_layer([Count, count], agent(Editor))
+longest = moa_layer([Count], Longest)
+edited = moa_layer([Count, count], agent(Editor))
 assert_type(longest.to_program("a"), Program[LayerOutput[int], Exception])
 assert_type(moa_tree([longest]), Flow[Any, int])
 assert_type(moa_tree([edited for _ in range(3)]), Flow[Any, str])

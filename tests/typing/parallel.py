@@ -43,8 +43,11 @@ reserve = free_ask(shop, Reserve("tea"))
 pay = free_ask(shop, Pay(1))
 rows = perform(Sql("select 1"))
 text = perform(Llm("?"))
-one, two, three = pure(1), pure("two"), pure(3.0)
-yes, data = pure(True), pure(b"5")
+one = pure(1)
+two = pure("two")
+three = pure(3.0)
+yes = pure(True)
+data = pure(b"5")
 
 # ------------------------------------------------------------ zip_
 
@@ -240,6 +243,7 @@ one.timeout("1")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType
 one.deadline()  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
 
 # The type variables of the programs that are left out do not show in a variable's type.
-raced, agreed = race(one, get), at_least(1, one, two)
+raced = race(one, get)
+agreed = at_least(1, one, two)
 assert_type(raced, Program[int, AskFailed])
 assert_type(agreed, Program[Quorum[int | str, Never], BranchesFailed[Never]])

@@ -231,7 +231,8 @@ class Two(Effect[int]):
     pass
 
 
-on_flag, on_one = on(Flag)(lambda _: True), on(One)(lambda _: 1)
+on_flag = on(Flag)(lambda _: True)
+on_one = on(One)(lambda _: 1)
 six = handle(
     on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Mail)(on_mail), on_flag, on_one
 )

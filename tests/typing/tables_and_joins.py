@@ -8,7 +8,8 @@ from typing import assert_type
 from effactor.stream_agents import App, tumbling
 from effactor.streams import Stream, stream_of
 
-names, ages = stream_of(["Ada"]), stream_of([36])
+names = stream_of(["Ada"])
+ages = stream_of([36])
 both = names & ages
 assert_type(both.map(lambda item: item), Stream[str | int])
 assert_type(both.join(str, within=1), Stream[tuple[str, int]])

@@ -44,7 +44,7 @@ class Answers:
                 stub.close()
                 raise _asynchronous(name)
 
-    def find(self, operation: object, subject: object = NO_STUB) -> Any:
+    def find(self, operation: Any, subject: Any = NO_STUB) -> Any:
         """Find the stub for an operation.
 
         Returns:
@@ -93,7 +93,7 @@ def resolve(stub: Any, /, *args: object, **kwargs: object) -> Any:
     Raises:
         BaseException: The exception that the stub is, returns or raises.
     """
-    answer = stub
+    answer: Any = stub  # the user's value, or what the user's function returns
     if callable(stub) and not isinstance(stub, BaseException):
         answer = stub(*args, **kwargs)
     if isinstance(answer, BaseException):

@@ -110,7 +110,7 @@ class Carrier:
         entries: dict[str, object] = {_CAUSED_BY_TIMER: True}
         if _CAUSED_BY_TIMER not in current:
             entries = current | entries
-        context_class = type(current)  # the immutable dict of OpenTelemetry
+        context_class = current.__class__  # the immutable dict of OpenTelemetry
         with using({self.tracer.variable: context_class(entries)}):
             return self.bound(function)
 
@@ -219,11 +219,12 @@ class CarryingFiber(Fiber):
         return self._with_values(partial(self._first_turn, program))
 
     def _first_turn(self, program: AnyProgram) -> Exit[Any, Any] | None:
+        name = name_of(program)
         inner = program.source if type(program) is ExitOf else program
         has_own_span = isinstance(inner, Named | Operation)
         is_in_span_of_message = getattr(self.owner, "is_replying", False)
         if not has_own_span and not is_in_span_of_message:
-            self.frames: Frame = self.in_span(None, f"run {name_of(program)}")
+            self.frames: Frame = self.in_span(None, f"run {name}")
         return super().start(program)
 
     @override

@@ -93,7 +93,7 @@ def _handled(effect: Any, fiber: Fiber, otherwise: Callable[[Any, Fiber], Any]) 
     return otherwise(effect, fiber)
 
 
-def _asynchronous(effect: object, answer: CoroutineType[Any, Any, Any]) -> TypeError:
+def _asynchronous(effect: object, answer: Any) -> TypeError:
     """Make the error for a handler that returns a coroutine."""
     answer.close()  # it is never awaited
     return TypeError(

@@ -118,7 +118,7 @@ def _replace_unwrap_error(error: UnwrapFailedError) -> TypeError | None:
     """Tell `yield from Failure(...)` from a call of `unwrap` and from a `for` loop."""
     for depth, entry in enumerate(_entries_after_engine(error)):
         if depth > 0 and _is_container_iterator(entry.tb_frame):
-            container = entry.tb_frame.f_locals.get("self", error.halted_container)
+            container = entry.tb_frame.f_locals["self"]
             return _wrong_operand(quoted(container), CONTAINER_ADVICE)
         if not _is_at_yield_from(entry):
             break

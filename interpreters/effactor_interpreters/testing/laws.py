@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import inspect
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from zlib import crc32
 
 from hypothesis import HealthCheck, given, settings
@@ -21,6 +21,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_type, count
 from effactor.programs import Operation, Program, fail, free_log, free_sleep, handle, pure
+from effactor.programs._program import AnyProgram
 from effactor.programs._structure import a_program
 from effactor.traces._canonical import canonical
 from effactor_interpreters.simulation.scenario.run import simulate
@@ -29,8 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from returns.primitives.laws import Law
-
-_AnyProgram: TypeAlias = Program[Any, Any, Any]
 
 
 def check_laws(
@@ -59,7 +58,7 @@ def check_laws(
     check_type("check_laws", "programs", programs, st.SearchStrategy, "a strategy of Hypothesis")
     containers = programs.map(lambda drawn: _Observed(a_program("check_laws", "programs", drawn)))
     names: list[str] = []
-    laws_by_interface: dict[type[Any], Any] = Program[Any].laws()
+    laws_by_interface: dict[type[object], list[Law]] = cast("Any", Program).laws()
     for interface, laws in laws_by_interface.items():
         for law in laws:
             name = f"{interface.__name__}.{law.name}"
@@ -133,7 +132,7 @@ class _Behavior(NamedTuple):
 class _Observed:
     """A program with the methods that the laws call, and with an `==` that compares behavior."""
 
-    def __init__(self, program: _AnyProgram) -> None:
+    def __init__(self, program: AnyProgram) -> None:
         self.program = program
 
     @staticmethod
@@ -166,7 +165,7 @@ class _Observed:
         """Run the program in the simulator."""
         operations: list[str] = []
 
-        def record(operation: Operation[Any, Any]) -> _AnyProgram:
+        def record(operation: Operation[Any, Any]) -> AnyProgram:
             operations.append(operation.describe())
             return operation
 
@@ -200,7 +199,7 @@ def _raise_defect(number: int) -> int:
     raise ArithmeticError(number)
 
 
-def _after_operation(operation: Program[None], ending: _AnyProgram) -> _AnyProgram:
+def _after_operation(operation: Program[None], ending: AnyProgram) -> AnyProgram:
     return operation.then(ending)
 
 
@@ -208,7 +207,7 @@ _VALUES: Final = st.integers(0, 9)
 _OPERATIONS: Final = st.one_of(
     _VALUES.map(free_sleep), _VALUES.map(lambda number: free_log("debug", str(number)))
 )
-_ENDINGS: Final[st.SearchStrategy[_AnyProgram]] = st.one_of(
+_ENDINGS: Final[st.SearchStrategy[AnyProgram]] = st.one_of(
     _VALUES.map(pure),
     _VALUES.map(fail),
     _VALUES.map(lambda number: pure(number).map(_raise_defect)),

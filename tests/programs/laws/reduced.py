@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from multiprocessing.connection import Connection
 
 EXAMPLES: Final = (4, 16)  # most mutants are noticed in the first round
-PATIENCE: Final = 120  # seconds: a mutant may wait forever
+MUTANT_TIMEOUT: Final = 120  # seconds: a mutant may wait forever
 
 
 def codes(code: CodeType) -> Iterator[CodeType]:
@@ -37,7 +37,7 @@ def codes(code: CodeType) -> Iterator[CodeType]:
             yield from codes(constant)
 
 
-def place(code: CodeType) -> tuple[int, bytes]:
+def position(code: CodeType) -> tuple[int, bytes]:
     """Say where code is in its file: two lambdas may begin in one line."""
     return code.co_firstlineno, code.co_linetable
 
@@ -47,14 +47,12 @@ def change(module: str, old: str, new: str) -> None:
     file = str(import_module(module).__file__)
     source = Path(file).read_text(encoding="utf-8")
     assert source.count(old) == 1, f"update the list of mutants: once in {file} must be\n{old}"
-    before, after = (
-        codes(compile(text, file, "exec", dont_inherit=True))
-        for text in (source, source.replace(old, new))
-    )
-    changed = {place(was): code for was, code in zip(before, after, strict=True)}
+    before = codes(compile(source, file, "exec", dont_inherit=True))
+    after = codes(compile(source.replace(old, new), file, "exec", dont_inherit=True))
+    changed = {position(original): code for original, code in zip(before, after, strict=True)}
     for function in gc.get_objects():
         if isinstance(function, FunctionType) and function.__code__.co_filename == file:
-            function.__code__ = changed[place(function.__code__)]
+            function.__code__ = changed[position(function.__code__)]
 
 
 def broken(laws: Sequence[Law], topic: str) -> str | None:
@@ -69,10 +67,10 @@ def broken(laws: Sequence[Law], topic: str) -> str | None:
     return None
 
 
-def check(laws: Sequence[Law], topic: str, mutation: Sequence[str], found: Connection) -> None:
+def check(laws: Sequence[Law], topic: str, mutation: Sequence[str], sending: Connection) -> None:
     """Become a mutant, and send the law that it breaks."""
     change(*mutation)
-    found.send(broken(laws, topic))
+    sending.send(broken(laws, topic))
 
 
 def main() -> None:
@@ -87,12 +85,12 @@ def main() -> None:
     fork = multiprocessing.get_context("fork")
     for topic, *mutation in json.load(sys.stdin):
         sys.stdout.flush()  # or the fork has it, too
-        found, sending = fork.Pipe(duplex=False)
+        receiving, sending = fork.Pipe(duplex=False)
         mutant = fork.Process(target=check, args=(laws, topic, mutation, sending))
         mutant.start()
         sending.close()
         try:
-            noticed = found.recv() if found.poll(PATIENCE) else None
+            noticed = receiving.recv() if receiving.poll(MUTANT_TIMEOUT) else None
         except EOFError:  # it has died, and said why on the standard error
             noticed = None
         mutant.kill()

@@ -37,7 +37,7 @@ def within(world: World) -> Interpreter:
     return interpret
 
 
-def journalled(program: Program[Any, Any]) -> Exit[Any, Any]:
+def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
     """Run it durably. No restart: the handlers of the laws have state, which a replay changes."""
     exits: list[Exit[Any, Any]] = []
 
@@ -67,9 +67,11 @@ operations: st.SearchStrategy[Program[Any, Any]] = st.sampled_from(
 INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
     "virtual": (program_laws(virtual, waits=False), 6),
     "stepping": (program_laws(stepping), 4),
-    "durable": (program_laws(journalled, operations=st.just(free_call(seven))), 2),
+    "durable": (program_laws(durable, operations=st.just(free_call(seven))), 2),
     # Their programs ask no actors, so the other worlds would do the same.
-    **{each.name: (program_laws(within(each), operations=operations), 3) for each in ONE_OF_EACH},
+    **{
+        world.name: (program_laws(within(world), operations=operations), 3) for world in ONE_OF_EACH
+    },
 }
 
 

@@ -294,7 +294,9 @@ def noticed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
             "PYTHONPATH": os.pathsep.join(sys.path),
         },
         cwd=tmp_path_factory.mktemp("laws"),
-        input=json.dumps([[each.topic, each.module, each.old, each.new] for each in mutants]),
+        input=json.dumps(
+            [[mutant.topic, mutant.module, mutant.old, mutant.new] for mutant in mutants]
+        ),
         capture_output=True,
         text=True,
         timeout=600,
@@ -306,7 +308,8 @@ def noticed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 
 def test_the_laws_hold_without_a_mutation(noticed: Noticed) -> None:
-    assert noticed[None][0] is None
+    broken_law, _ = noticed[None]
+    assert broken_law is None
 
 
 @pytest.mark.slow

@@ -17,8 +17,8 @@ AnyProgram = Program[Any, Any, Any]
 
 
 class Till(Actor[str]):
-    def on_receive(self, amount: str) -> int:
-        return int(amount)
+    def on_receive(self, message: str) -> int:
+        return int(message)
 
 
 def test_all_17_laws_of_returns_hold() -> None:

@@ -225,7 +225,9 @@ def programs_are_equal_if_they_do_the_same() -> Iterator[None]:
         left = observe(one)
         right = observe(other)
         compared["programs"] += 1
-        compared["programs that did something"] += bool(left[1])
+        _, operations, _, _ = left
+        if operations:
+            compared["programs that did something"] += 1
         return left == right
 
     def hashed(one: AnyProgram) -> int:

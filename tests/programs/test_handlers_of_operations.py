@@ -113,7 +113,7 @@ def first(results: Any) -> Any:
     return results[0]
 
 
-PLACES: dict[str, Callable[[Any], Any]] = {
+SURROUNDINGS: dict[str, Callable[[Any], Any]] = {
     "alone": lambda ask: ask,
     "bind": lambda ask: ask.bind(pure),
     "block": in_block,
@@ -130,34 +130,36 @@ PLACES: dict[str, Callable[[Any], Any]] = {
     ),
     "effect handler": lambda ask: handle(Lucky)(lambda _: ask)(perform(Lucky())),
 }
-everywhere = pytest.mark.parametrize("place", PLACES.values(), ids=list(PLACES))
+everywhere = pytest.mark.parametrize("surround", SURROUNDINGS.values(), ids=list(SURROUNDINGS))
 
 
 @everywhere
-def test_a_handler_replaces_an_ask_once(world: World, place: Any) -> None:
-    assert run(world, lambda ref: handle(Ask)(one_more)(place(free_ask(ref, Double(1))))) == 4
+def test_a_handler_replaces_an_ask_once(world: World, surround: Any) -> None:
+    assert run(world, lambda ref: handle(Ask)(one_more)(surround(free_ask(ref, Double(1))))) == 4
 
 
 @everywhere
-def test_a_dry_run_has_the_replaced_ask(place: Any) -> None:
-    rewritten = handle(Ask)(one_more)(place(free_ask(SOMEONE, Double(1))))
+def test_a_dry_run_has_the_replaced_ask(surround: Any) -> None:
+    rewritten = handle(Ask)(one_more)(surround(free_ask(SOMEONE, Double(1))))
     assert dry_run(rewritten, answers={Double(2): 4}).outcome == Succeeded(4)
 
 
 @everywhere
-def test_a_handler_of_all_operations_gets_no_internal_steps(world: World, place: Any) -> None:
+def test_a_handler_of_all_operations_gets_no_internal_steps(world: World, surround: Any) -> None:
     seen: list[str] = []
-    assert run(world, lambda ref: logging(seen)(place(free_ask(ref, Double(1))))) == 2
+    assert run(world, lambda ref: logging(seen)(surround(free_ask(ref, Double(1))))) == 2
     assert [text for text in seen if text != "sleep 9 s"] == ["ask /doubler Double(number=1)"]
 
 
 @everywhere
-def test_ephemeral_asks_take_no_shortcut_past_a_handler(world: World, place: Any) -> None:
-    rewritten = handle(AskEphemeral)(lambda ask: ask.map(str))(place(free_ask(Doubler, Double(1))))
+def test_ephemeral_asks_take_no_shortcut_past_a_handler(world: World, surround: Any) -> None:
+    rewritten = handle(AskEphemeral)(lambda ask: ask.map(str))(
+        surround(free_ask(Doubler, Double(1)))
+    )
     assert run(world, lambda _: rewritten) == "2"
 
 
-@pytest.mark.parametrize("passing", [PLACES["alone"], in_block, perform])
+@pytest.mark.parametrize("passing", [SURROUNDINGS["alone"], in_block, perform])
 def test_only_outer_handlers_get_what_a_handler_performs(
     world: World, passing: Callable[[Ask], Program[Any, Any]]
 ) -> None:
@@ -286,13 +288,13 @@ async def test_a_handler_that_waits_loses_no_permit_and_no_job(system: ActorSyst
     def and_wait(operation: Operation[object]) -> Program[object]:
         return operation.tap(lambda _: free_sleep(1))
 
-    def hurried(work: Program[object]) -> Program[object]:
+    def with_short_timeout(work: Program[object]) -> Program[object]:
         return handle(Operation)(and_wait)(work).timeout(0.5).attempt()
 
     permits = Semaphore(1)
     jobs = Queue[int]()
-    held = hurried(permits.with_permit(pure(None)))
+    held = with_short_timeout(permits.with_permit(pure(None)))
     assert await system.run_free(held.then(permits.available())) == 1
     await system.run_free(
-        jobs.put(1).then(hurried(jobs.process(pure))).then(jobs.join().timeout(60))
+        jobs.put(1).then(with_short_timeout(jobs.process(pure))).then(jobs.join().timeout(60))
     )

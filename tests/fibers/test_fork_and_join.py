@@ -128,10 +128,10 @@ def test_interrupt_waits_for_the_finalizers_and_answers_the_exit(world: World) -
     def work() -> Do[Any]:
         slow = yield from never().ensure(after(2, "ensured")).fork()
         done = yield from pure(3).fork()
-        firm = yield from after(4, "firm").uninterruptible().fork()
+        uninterruptible = yield from after(4, "firm").uninterruptible().fork()
         yield from free_sleep(1)
         exits: list[Any] = []
-        for fiber in (slow, done, firm):
+        for fiber in (slow, done, uninterruptible):
             exits.append((yield from fiber.interrupt()))
             log.append("continued")
         exits.append((yield from slow.interrupt()))
@@ -212,7 +212,7 @@ async def test_a_fork_can_be_joined_by_another_fork_a_run_and_an_actor(system: A
     def work() -> Do[list[str], Any]:
         fiber = yield from after(5, "x").fork()
         handles.append(fiber)
-        other = yield from fiber.join().map(lambda it: f"fork got {it}").fork()
+        other = yield from fiber.join().map(lambda answer: f"fork got {answer}").fork()
         asked = yield from free_ask(joiner, Join(fiber))
         return [asked, (yield from other.join())]
 
@@ -220,7 +220,9 @@ async def test_a_fork_can_be_joined_by_another_fork_a_run_and_an_actor(system: A
     await asyncio.sleep(1)
     got = await system.run_free(handles[0].join())
     late = await system.run_free(handles[0].join())
-    assert [got, late, *(await task)] == ["x", "x", "actor got x", "fork got x"]
+    assert got == "x"
+    assert late == "x"
+    assert await task == ["actor got x", "fork got x"]
 
 
 def test_a_fork_that_joins_itself_or_an_ancestor_is_a_deadlock(world: World) -> None:
@@ -263,9 +265,8 @@ def test_a_joiner_that_is_interrupted_leaves_the_outcome_to_others(
     assert caplog.messages == []
 
 
-# What follows needs an interrupt after something was handed to a fiber, and before that
-# continues with it. Whoever waits for a deferred continues before those who are woken later
-# in the turn that completes it.
+# The next test needs an interrupt after a fiber was given an outcome, and before its next turn. A
+# deferred arranges that: its waiter runs before the fibers that the same turn wakes later.
 
 
 @pytest.mark.parametrize("how", ["join", "wait"])
@@ -291,9 +292,10 @@ def test_an_outcome_that_an_interrupt_took_from_its_joiner_is_not_lost(
     outcome = run(world, scoped(work()))
     reported = isinstance(outcome, Died) or "no program joined" in caplog.text
     assert reported == (log == [])  # not both, and not neither
-    assert len(log) >= int(others)
+    other_waiters = 1 if others else 0
+    assert len(log) >= other_waiters
     if world.name == "live":
-        assert len(log) == int(others)
+        assert len(log) == other_waiters
 
 
 def test_an_interrupt_that_comes_while_a_fork_runs_takes_effect_where_it_waits(
@@ -354,9 +356,17 @@ def test_the_scopes_of_a_fork(world: World) -> None:
         yield from say("scoped over")
 
     run(world, work())
-    ends = [f"{kind} {name}" for name in ("branch", "fork", "scoped") for kind in ("end of",)]
-    inner = [line for end in ends for line in (end, f"{end.removeprefix('end of ')} over")]
-    assert log == ["still running", *inner, "end of main", "end of main"]
+    assert log == [
+        "still running",
+        "end of branch",
+        "branch over",
+        "end of fork",
+        "fork over",
+        "end of scoped",
+        "scoped over",
+        "end of main",
+        "end of main",
+    ]
 
 
 async def test_forks_are_interrupted_together_at_the_end(system: ActorSystem) -> None:
@@ -382,7 +392,10 @@ def test_what_an_interrupted_joiner_has_not_seen_is_logged_where_the_scope_is_ov
     def inside() -> Do[None]:
         fibers.append((yield from gate.get().then(bad).uninterruptible().fork()))
         yield from free_sleep(1)
-        yield from free_sleep(1.5) if as_it_ends else gate.get()
+        if as_it_ends:
+            yield from free_sleep(1.5)
+        else:
+            yield from gate.get()
 
     @program
     def work() -> Do[Any]:
@@ -465,7 +478,8 @@ def _lines(action: Callable[[], object]) -> int:
 
     def trace(_frame: FrameType, event: str, _arg: Any) -> Any:
         nonlocal count
-        count += event == "line"
+        if event == "line":
+            count += 1
         return trace
 
     before = sys.gettrace()
@@ -488,6 +502,10 @@ def test_a_chain_of_forks_thousands_deep_ends_without_recursion(world: World) ->
     assert run(world, deep(3000)) == Succeeded(3000)
 
 
+def instances_of(class_name: str) -> int:
+    return len([thing for thing in gc.get_objects() if type(thing).__name__ == class_name])
+
+
 def test_a_scope_forgets_forks_that_ended_well() -> None:
     @program
     def work(count: int) -> Do[int]:
@@ -496,15 +514,17 @@ def test_a_scope_forgets_forks_that_ended_well() -> None:
             value: Program[Any] = pure(number) if number % 3 else die("seen")
             fiber = yield from value.fork()
             if number % 2 or not number % 3:
-                total += (yield from fiber.wait()) == Succeeded(number)
+                outcome = yield from fiber.wait()
+                if outcome == Succeeded(number):
+                    total += 1
             if number % 1000 == 0:
                 yield from never().timeout(1).attempt()  # lets the forks run
         gc.collect()
-        sizes.append(sum(type(thing).__name__ == "Forked" for thing in gc.get_objects()))
+        sizes.append(instances_of("Forked"))
         return total
 
     sizes: list[int] = []
-    assert run_free(work(20_000)) == sum(number % 3 > 0 for number in range(1, 20_000, 2))
+    assert run_free(work(20_000)) == len([number for number in range(1, 20_000, 2) if number % 3])
     assert sizes[0] <= 1000
 
 
@@ -515,7 +535,7 @@ def test_a_fork_forgets_those_who_do_not_wait_any_more() -> None:
         for _ in range(300):
             yield from fiber.join().timeout(1).attempt()
         gc.collect()
-        sizes.append(sum(type(thing).__name__ == "ForkWait" for thing in gc.get_objects()))
+        sizes.append(instances_of("ForkWait"))
 
     sizes: list[int] = []
     run_free(work())
@@ -633,7 +653,7 @@ def test_a_fork_ends_with_the_handler_that_started_it(world: World) -> None:
 
 
 @program
-def insistent(name: str) -> Do[None]:
+def with_nested_finalizers(name: str) -> Do[None]:
     """Wait forever, with a finalizer inside of another that both perform effects."""
     try:
         try:
@@ -650,17 +670,17 @@ def insistent(name: str) -> Do[None]:
 def test_the_worlds_end_performs_nothing_and_leaves_nothing_over() -> None:
     @program
     def work() -> Do[None]:
-        yield from insistent("fork").fork()
-        yield from insistent("uninterruptible").uninterruptible().fork()
-        ending = insistent("of a scope that ends").uninterruptible().fork()
+        yield from with_nested_finalizers("fork").fork()
+        yield from with_nested_finalizers("uninterruptible").uninterruptible().fork()
+        ending = with_nested_finalizers("of a scope that ends").uninterruptible().fork()
         yield from scoped(ending.then(free_sleep(1)))
 
     @program
     def deeper() -> Do[None]:
-        yield from insistent("fork of an outer scope").fork()
-        yield from scoped(insistent("inner fork").fork().then(scoped(never())))
+        yield from with_nested_finalizers("fork of an outer scope").fork()
+        yield from scoped(with_nested_finalizers("inner fork").fork().then(scoped(never())))
 
-    limited = insistent("branch").timeout(1e6).attempt().then(never())
+    limited = with_nested_finalizers("branch").timeout(1e6).attempt().then(never())
     error = simulate(gather([work(), deeper(), limited])).error
     assert isinstance(error, Deadlock)
     gc.collect()  # "generator ignored GeneratorExit" would be a warning now
@@ -672,12 +692,18 @@ def test_a_deadlock_names_the_fork_that_is_waited_for() -> None:
     def lazy() -> Do[None]:
         yield from never()
 
-    firm = lazy().uninterruptible().fork()
+    uninterruptible = lazy().uninterruptible().fork()
     joined = simulate(lazy().fork().bind(lambda fiber: fiber.join())).error
     assert "waits for the fork lazy, which waits for never()" in str(joined)
-    ending = simulate(firm.then(free_sleep(1))).error
+    ending = simulate(uninterruptible.then(free_sleep(1))).error
     assert "waits for the end of the fork lazy, which waits for never()" in str(ending)
-    five = firm.then(firm).then(firm).then(firm).then(firm).then(free_sleep(1))
+    five = (
+        uninterruptible.then(uninterruptible)
+        .then(uninterruptible)
+        .then(uninterruptible)
+        .then(uninterruptible)
+        .then(free_sleep(1))
+    )
     said = str(simulate(five).error)
     assert "waits for the end of 5 forks (lazy, lazy, lazy, ...)" in said
 
@@ -710,8 +736,8 @@ class Crashing(Actor[str]):
     @handler
     @program
     def hold(self, message: str) -> Do[str]:
-        yield from insistent("fork").ensure(say("fork ensured")).fork()
-        yield from insistent("handler").ensure(say("ensured"))
+        yield from with_nested_finalizers("fork").ensure(say("fork ensured")).fork()
+        yield from with_nested_finalizers("handler").ensure(say("ensured"))
         return message
 
 

@@ -344,15 +344,16 @@ def test_thousands_of_rounds(world: World) -> None:
 
 def without_waiting() -> dict[type[Any], Callable[[Any], Any]]:
     """Answer each operation at once, and note it."""
-    day = [datetime(2000, 1, 1, tzinfo=UTC)]
+    day = datetime(2000, 1, 1, tzinfo=UTC)
 
     def sleep(operation: programs.Sleep) -> None:
+        nonlocal day
         log.append(operation.seconds)
-        day[0] += timedelta(seconds=operation.seconds)
+        day += timedelta(seconds=operation.seconds)
 
     def now(_operation: Any) -> datetime:
         log.append("now")
-        return day[0]
+        return day
 
     def chance(_operation: Any) -> float:
         log.append("chance")
@@ -460,7 +461,7 @@ def test_every_node_is_a_value(value: Program[Any, Any]) -> None:
     restored = pickle.loads(pickle.dumps(value))
     assert restored == value
     assert hash(restored) == hash(value)
-    assert sum(other == value for other in VALUES) == 1
+    assert VALUES.count(value) == 1
     assert repr(restored) == repr(value)
 
 

@@ -194,7 +194,8 @@ def test_programs_end_in_every_way_and_perform_effects() -> None:
     look()
     ends = Counter(type(one.exit) for one in seen)
     assert min(ends[Succeeded], ends[FailedWith], ends[Died]) > 20
-    assert sum(bool(one.trace) for one in seen) > len(seen) / 3
+    with_effects = [observation for observation in seen if observation.trace]
+    assert len(with_effects) > len(seen) / 3
 
 
 @given(programs(prompt=True))
@@ -218,7 +219,7 @@ def sleeps(value: AnyProgram) -> bool:
     """Tell whether a sleep, no timeout, is among the first that it waits for."""
     begun = step(Ledger().handling(value))
     requests = begun.requests
-    begun.close()  # or the garbage collector would, and a finalizer may insist on continuing
+    begun.close()  # or the garbage collector would, and a finalizer may keep yielding
     return any(
         isinstance(request.operation, Sleep) and request.operation.seconds < 2
         for request in requests

@@ -38,7 +38,7 @@ Numbers = TypeAliasType("Numbers", list[int])
 Pairs = TypeAliasType("Pairs", tuple[T, T], type_params=(T,))
 
 
-class Colour(Enum):
+class Color(Enum):
     RED = 1
     BLUE = 2
 
@@ -137,7 +137,7 @@ ZEROS: list[tuple[Any, Any]] = [
     (int | str, 0),
     (Union[Order, str], ""),  # noqa: UP007
     (Literal["b", "a"], "b"),
-    (Colour, Colour.RED),
+    (Color, Color.RED),
     (datetime, datetime(2000, 1, 1, tzinfo=UTC)),
     (timedelta, timedelta()),
     (UUID, UUID(int=0)),
@@ -157,9 +157,9 @@ ZEROS: list[tuple[Any, Any]] = [
 
 @pytest.mark.parametrize(("annotation", "value"), ZEROS, ids=repr)
 def test_a_type_has_a_zero(annotation: Any, value: object) -> None:
-    found = zero(annotation)
-    assert found == value
-    assert type(found) is type(value)
+    actual = zero(annotation)
+    assert actual == value
+    assert type(actual) is type(value)
 
 
 NONE: list[Any] = [
