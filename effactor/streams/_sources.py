@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.errors import AskFailed
     from effactor.programs._program import Program
-    from effactor.programs._streamed_replies import ReplyItems as Handle
+    from effactor.programs._streamed_replies import Replies as Handle
 
 
 def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:
