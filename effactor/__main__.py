@@ -17,9 +17,9 @@ def main() -> int:
     if not (find_spec("click") and find_spec("rich")):
         sys.stderr.write("effactor: the command line needs: pip install 'effactor[cli]'\n")
         return _WRONG_INPUT
-    from effactor.cli._main import main as run
+    from effactor.cli._main import main as run_command
 
-    return run()
+    return run_command()
 
 
 if __name__ == "__main__":

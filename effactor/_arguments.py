@@ -12,13 +12,21 @@ from effactor._quoting import quoted
 
 
 def count(
-    where: str, argument: str, value: Any, least: int = 1, *, most: float = math.inf, hint: str = ""
+    where: str,
+    argument: str,
+    value: object,
+    least: int = 1,
+    *,
+    most: float = math.inf,
+    hint: str = "",
 ) -> int:
     """Return *value* if it is a whole number within bounds."""
-    error: type[Exception] = TypeError
-    if isinstance(value, int) and not isinstance(value, bool):
-        if least <= value <= min(most, sys.maxsize):  # more has too many digits to write out
-            return value
+    error: type[Exception]
+    if isinstance(value, bool) or not isinstance(value, int):
+        error = TypeError
+    elif least <= value <= min(most, sys.maxsize):  # a larger one may be too long to write out
+        return value
+    else:
         error = ValueError
     bounds = f">= {least}" if most == math.inf else f"from {least} to {most}"
     raise error(f"{where}: {argument} must be a whole number {bounds}, got {quoted(value)}{hint}")
@@ -27,7 +35,7 @@ def count(
 def number(
     where: str,
     argument: str,
-    value: Any,
+    value: object,
     *,
     kind: str = "number of seconds",
     least: float = 0,
@@ -39,21 +47,27 @@ def number(
 
     Args:
         above: Whether it must be more than *least*.
+        others: For the error: which other values the caller accepts, such as `" or None"`.
     """
     if isinstance(value, bool) or not isinstance(value, int | float):
         hint = "; give its total_seconds()" if hasattr(value, "total_seconds") else ""
         raise TypeError(f"{where}: {argument} must be a {kind}, got {quoted(value)}{hint}")
-    if least <= value <= most and not (above and value == least):
+    is_large_enough = value > least if above else value >= least
+    if is_large_enough and value <= most:
         return value
-    low = f"{'>' if above else '>='} {least:g}"
-    bounds = low if most == sys.float_info.max else f"from {least:g} to {most:g}"
+    if most != sys.float_info.max:
+        bounds = f"from {least:g} to {most:g}"
+    elif above:
+        bounds = f"> {least:g}"
+    else:
+        bounds = f">= {least:g}"
     raise ValueError(
         f"{where}: {argument} must be a finite {kind} {bounds}{others}, got {quoted(value)}"
     )
 
 
-def seconds(where: str, argument: str, value: Any) -> float | None:
-    """Return *value* if it is None or a duration; `number` says the rest."""
+def seconds(where: str, argument: str, value: object) -> float | None:
+    """Return *value* if it is None or a finite number of seconds, at least 0."""
     return None if value is None else number(where, argument, value, others=" or None")
 
 
@@ -76,21 +90,25 @@ def check_callable(
     where: str, argument: str, value: object, expected: str, *, optional: bool = False
 ) -> None:
     """Raise `TypeError` unless *value* is callable, or is None and *optional*."""
-    check_type(where, argument, value, Callable | None if optional else Callable, expected)
+    if optional and value is None:
+        return
+    check_type(where, argument, value, Callable, expected)
 
 
 def check_plain(where: str, argument: str, value: object, hint: str = "") -> None:
     """Raise `TypeError` for a coroutine function, whose result nobody would await."""
     if iscoroutinefunction(value):
-        got = f"got the coroutine function {getattr(value, '__qualname__', None) or quoted(value)}"
+        name = getattr(value, "__qualname__", None) or quoted(value)
+        got = f"got the coroutine function {name}"
         raise TypeError(f"{where}: {argument} must be a plain function, {got}{hint}")
 
 
 def check_choice(where: str, argument: str, value: object, choices: tuple[str, ...]) -> None:
-    """Raise `ValueError` unless *value* is one of *choices*; no set, as it may be unhashable."""
-    if value not in choices:
-        known = '", "'.join(choices[:-1]) + f'" or "{choices[-1]}'
-        raise ValueError(f'{where}: {argument} must be "{known}", got {quoted(value)}')
+    """Raise `ValueError` unless *value* is one of *choices*."""
+    if value not in choices:  # with a set, this would raise for an unhashable value
+        all_but_last = ", ".join(f'"{choice}"' for choice in choices[:-1])
+        allowed = f'{all_but_last} or "{choices[-1]}"'
+        raise ValueError(f"{where}: {argument} must be {allowed}, got {quoted(value)}")
 
 
 def imported(where: str, module: str, package: str, extra: str) -> Any:
@@ -102,9 +120,9 @@ def imported(where: str, module: str, package: str, extra: str) -> Any:
         raise ModuleNotFoundError(text, name=module.partition(".")[0]) from None
 
 
-def did_you_mean(name: str, known: Iterable[str], most: int, cutoff: float = 0.6) -> str:
-    """Return the end of an error that lists the known names nearest to *name*, if there are any."""
+def did_you_mean(name: str, names: Iterable[str], most: int, cutoff: float = 0.6) -> str:
+    """Return the end of an error that lists the *names* nearest to *name*, if there are any."""
     import difflib  # here, because `import effactor` must be quick
 
-    nearest = difflib.get_close_matches(name, list(known), most, cutoff)
+    nearest = difflib.get_close_matches(name, list(names), most, cutoff)
     return f"; did you mean {' or '.join(map(repr, nearest))}?" if nearest else ""

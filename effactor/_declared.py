@@ -1,17 +1,16 @@
 """Read the fields that a class declares: dataclasses, attrs, pydantic, msgspec and named tuples.
 
-This is the only module that knows how these libraries describe fields. It imports none of them.
+This is the only module that knows how these libraries describe fields. It imports none of them,
+so their classes and descriptions of fields have the type `Any` here.
 """
 
 from __future__ import annotations
 
 import dataclasses
 import sys
+from collections.abc import Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import Any, Final, NamedTuple
 
 NO_DEFAULT: Final = dataclasses.MISSING
 """The `default` of a field that has none, or that has a factory."""
@@ -56,20 +55,26 @@ def declared_fields(cls: Any) -> tuple[DeclaredField, ...] | None:
     return None
 
 
+def pydantic_extras(value: object) -> list[tuple[str, object]]:
+    """List what a pydantic model was given beyond its declared fields, sorted by name."""
+    extras: dict[str, object] = getattr(value, "__pydantic_extra__", None) or {}
+    return sorted(extras.items())
+
+
 def _of_dataclass(cls: Any) -> tuple[DeclaredField, ...]:
     # In a dataclass of pydantic, the default may be a `Field(...)`, which pydantic has read.
-    of_pydantic = cls.__dict__.get("__pydantic_fields__", {})
-    found: list[DeclaredField] = []
-    for each in dataclasses.fields(cls):
-        if each.name in of_pydantic:
-            field = _of_pydantic(each.name, of_pydantic[each.name])
-        elif each.default_factory is dataclasses.MISSING:
-            field = DeclaredField(each.name, each.type, default=each.default)
+    pydantic_fields = cls.__dict__.get("__pydantic_fields__", {})
+    fields: list[DeclaredField] = []
+    for native in dataclasses.fields(cls):
+        if native.name in pydantic_fields:
+            field = _of_pydantic(native.name, pydantic_fields[native.name])
+        elif native.default_factory is dataclasses.MISSING:
+            field = DeclaredField(native.name, native.type, default=native.default)
         else:
-            field = DeclaredField(each.name, each.type, factory=each.default_factory)
-        is_hidden = field.is_hidden or not each.repr
-        found.append(field._replace(is_hidden=is_hidden, is_compared=each.compare))
-    return tuple(found)
+            field = DeclaredField(native.name, native.type, factory=native.default_factory)
+        is_hidden = field.is_hidden or not native.repr
+        fields.append(field._replace(is_hidden=is_hidden, is_compared=native.compare))
+    return tuple(fields)
 
 
 def _of_attrs(attribute: Any) -> DeclaredField:
@@ -104,7 +109,7 @@ def _of_struct(cls: Any) -> tuple[DeclaredField, ...]:
     # The defaults belong to the last fields.
     defaults = dict(zip(cls.__struct_fields__[::-1], cls.__struct_defaults__[::-1], strict=False))
     annotations = _annotations(cls)
-    found: list[DeclaredField] = []
+    fields: list[DeclaredField] = []
     for name in cls.__struct_fields__:
         field = DeclaredField(name, annotations.get(name))
         default = defaults.get(name, core.NODEFAULT)
@@ -112,8 +117,8 @@ def _of_struct(cls: Any) -> tuple[DeclaredField, ...]:
             field = field._replace(factory=default.factory)
         elif default is not core.NODEFAULT:
             field = field._replace(default=default)
-        found.append(field)
-    return tuple(found)
+        fields.append(field)
+    return tuple(fields)
 
 
 def _of_named_tuple(cls: Any) -> tuple[DeclaredField, ...]:
@@ -126,10 +131,10 @@ def _of_named_tuple(cls: Any) -> tuple[DeclaredField, ...]:
 
 
 def _annotations(cls: Any) -> dict[str, object]:
-    found: dict[str, object] = {}
+    annotations: dict[str, object] = {}
     for base in reversed(cls.__mro__):
         try:
-            found.update(getattr(base, "__annotations__", {}))
-        except NameError:  # Python 3.14 evaluates them here, and a name may be for types only
+            annotations.update(getattr(base, "__annotations__", {}))
+        except NameError:  # Python 3.14 evaluates them here, and a name may be under TYPE_CHECKING
             continue
-    return found
+    return annotations

@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 import effactor.programs._structure as structure
-from effactor._declared import declared_fields
+from effactor._declared import declared_fields, pydantic_extras
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.programs._timers import Timer
@@ -27,7 +27,7 @@ def names_of(cls: Any) -> tuple[str, ...] | None:
     """
     declared = declared_fields(cls)
     if declared is None:
-        return _own_names(cls)
+        return _names_of_undeclared(cls)
     return tuple(field.name for field in declared if field.is_compared)
 
 
@@ -35,18 +35,22 @@ def names_of(cls: Any) -> tuple[str, ...] | None:
 def hidden_names_of(cls: Any) -> frozenset[str]:
     """List those of the names of `names_of` that the class keeps out of its repr."""
     shown = names_in_repr(cls)
-    return frozenset() if shown is None else frozenset(names_of(cls) or ()).difference(shown)
+    if shown is None:
+        return frozenset()
+    return frozenset(names_of(cls) or ()).difference(shown)
 
 
-def _own_names(cls: type[Any]) -> tuple[str, ...] | None:
-    """List the fields that are shown although the repr is another one."""
+def _names_of_undeclared(cls: type[Any]) -> tuple[str, ...] | None:
+    """List the fields of effactor's own values and of exceptions; None for any other class."""
     if issubclass(cls, ActorRef):
         return ("path",)
     if issubclass(cls, structure.ProgramNode):
-        return tuple(n for base in cls.__mro__ for n in base.__dict__.get("__slots__", ()))
+        return tuple(slot for base in cls.__mro__ for slot in base.__dict__.get("__slots__", ()))
     if issubclass(cls, Timer):
         return ("message", "ref", "delay")
-    return ("args",) if issubclass(cls, BaseException) else None
+    if issubclass(cls, BaseException):
+        return ("args",)
+    return None
 
 
 def fields(value: object) -> list[tuple[str, Any]] | None:
@@ -56,12 +60,10 @@ def fields(value: object) -> list[tuple[str, Any]] | None:
         Pairs of name and value, without those that were never set; None if its
         class has no fields that can be known.
     """
-    found = _values(value, names_of(class_of(value)))
-    if found is not None:
-        # What a pydantic model was given beyond its fields.
-        extra: dict[str, Any] | None = getattr(value, "__pydantic_extra__", None)
-        found += sorted((extra or {}).items())
-    return found
+    names = names_of(class_of(value))
+    if names is None:
+        return None
+    return _values(value, names) + pydantic_extras(value)
 
 
 def shown_fields(value: object) -> list[tuple[str, Any]] | None:
@@ -70,12 +72,14 @@ def shown_fields(value: object) -> list[tuple[str, Any]] | None:
     Returns:
         As `fields` does; None also if its class has a repr of its own.
     """
-    found = repr_fields(value)
-    return _values(value, _own_names(class_of(value))) if found is None else found
+    fields_in_repr = repr_fields(value)
+    if fields_in_repr is not None:
+        return fields_in_repr
+    names = _names_of_undeclared(class_of(value))
+    return None if names is None else _values(value, names)
 
 
-def _values(value: object, names: tuple[str, ...] | None) -> list[tuple[str, Any]] | None:
-    if names is None:
-        return None
-    found = [(name, getattr(value, name, _ABSENT)) for name in names]
-    return [(name, content) for name, content in found if content is not _ABSENT]
+def _values(value: object, names: tuple[str, ...]) -> list[tuple[str, object]]:
+    """List these attributes with their values, without those that were never set."""
+    pairs = [(name, getattr(value, name, _ABSENT)) for name in names]
+    return [(name, content) for name, content in pairs if content is not _ABSENT]

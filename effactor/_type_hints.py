@@ -19,11 +19,17 @@ Annotation: TypeAlias = Any
 _UNIONS: Final = (typing.Union, types.UnionType)
 # PEP 484's numeric tower: an int is fine where a float is wanted.
 _NUMBERS: Final[dict[type[Any], tuple[type[Any], ...]]] = {float: (int,), complex: (int, float)}
-_ANSWERS: Final[dict[Any, int]] = {Program: 0, Do: 0, Generator: 2, Awaitable: 0, Coroutine: 2}
+_ANSWER_POSITIONS: Final[dict[Annotation, int]] = {
+    Program: 0,
+    Do: 0,
+    Generator: 2,
+    Awaitable: 0,
+    Coroutine: 2,
+}
 """Which type argument is that of the answer, for functions that return one of these."""
 
 
-def arguments_of(cls: type[Any], generic: type[Any]) -> tuple[Any, ...] | None:
+def arguments_of(cls: type[Any], generic: type[Any]) -> tuple[Annotation, ...] | None:
     """Find what a class puts in the place of the type variables of a generic base class.
 
     Returns:
@@ -32,19 +38,19 @@ def arguments_of(cls: type[Any], generic: type[Any]) -> tuple[Any, ...] | None:
     """
     for owner in cls.__mro__:
         for base in owner.__dict__.get("__orig_bases__", ()):
-            origin: Any = typing.get_origin(base)
+            origin = origin_of(base)
             given = typing.get_args(base)
             if origin is generic:
                 return given
             if isinstance(origin, type) and issubclass(origin, generic):
-                found = arguments_of(origin, generic)
-                if found is not None:
+                inherited = arguments_of(origin, generic)
+                if inherited is not None:
                     values = dict(zip(getattr(origin, "__parameters__", ()), given, strict=False))
-                    return tuple(substitute(each, values) for each in found)
+                    return tuple(substitute(argument, values) for argument in inherited)
     return None
 
 
-def substitute(annotation: Any, values: dict[Any, Any]) -> Any:
+def substitute(annotation: Annotation, values: dict[Annotation, Annotation]) -> Annotation:
     """Fill in the type variables of an annotation.
 
     Args:
@@ -52,22 +58,22 @@ def substitute(annotation: Any, values: dict[Any, Any]) -> Any:
     """
     if isinstance(annotation, typing.TypeVar):
         return values.get(annotation, annotation)
-    parameters: tuple[Any, ...] = getattr(annotation, "__parameters__", ())
+    parameters: tuple[Annotation, ...] = getattr(annotation, "__parameters__", ())
     if not parameters or isinstance(annotation, type):
         return annotation
-    return annotation[tuple(values.get(p, p) for p in parameters)]
+    return annotation[tuple(values.get(parameter, parameter) for parameter in parameters)]
 
 
-def unaliased(annotation: Any) -> Any:
+def unaliased(annotation: Annotation) -> Annotation:
     """Return what an alias of a type stands for; `Do` and all else remain."""
-    alias = typing.get_origin(annotation) or annotation
+    alias = _without_arguments(annotation)
     if alias is Do or not hasattr(alias, "__value__"):
         return annotation
     values = dict(zip(alias.__type_params__, typing.get_args(annotation), strict=False))
     return unaliased(substitute(alias.__value__, values))
 
 
-def answer_of(annotation: Any) -> Any:
+def answer_of(annotation: Annotation) -> Annotation:
     """Return the type of a function's final result, from its return annotation.
 
     Returns:
@@ -75,59 +81,77 @@ def answer_of(annotation: Any) -> Any:
         annotation.
     """
     annotation = unaliased(annotation)
-    kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
+    kind = _without_arguments(annotation)
+    arguments = typing.get_args(annotation)
     if kind in _UNIONS:
         members = tuple(map(answer_of, arguments))
         return annotation if members == arguments else union(members)
     if kind not in (Do, Generator) and not hasattr(kind, "__await__"):
         return annotation
-    at = _ANSWERS.get(kind, len(arguments))
-    return arguments[at] if at < len(arguments) else Any
+    position = _ANSWER_POSITIONS.get(kind)
+    if position is None or position >= len(arguments):
+        return Any
+    return arguments[position]
 
 
-def union(kinds: tuple[Any, ...]) -> Any:
+def union(kinds: tuple[Annotation, ...]) -> Annotation:
     """Return the type of a value that has one of several types."""
     if not kinds or any(_is_unknown(kind) for kind in kinds):
         return Any
-    return typing.Union[kinds]  # noqa: UP007 - of values
+    return typing.Union[kinds]  # noqa: UP007 - the members are known only at run time
 
 
-def fits(given: Any, wanted: Any) -> bool:
+def fits(given: Annotation, wanted: Annotation) -> bool:
     """Return whether a value of one type may stand where another is wanted.
 
     Returns:
         False only where it certainly may not.
     """
-    given, wanted = _plain(given), _plain(wanted)
+    given = _runtime_type(given)
+    wanted = _runtime_type(wanted)
     if _is_unknown(given) or _is_unknown(wanted):
         return True
-    if typing.get_origin(given) in _UNIONS:
-        return all(fits(each, wanted) for each in typing.get_args(given))
-    if typing.get_origin(wanted) in _UNIONS:
-        return any(fits(given, each) for each in typing.get_args(wanted))
-    if typing.get_origin(given) is typing.Literal:
-        return all(fits(type(each), wanted) for each in typing.get_args(given))
-    one, other = typing.get_origin(given) or given, typing.get_origin(wanted) or wanted
-    if not isinstance(one, type) or not isinstance(other, type):
-        return True  # a literal, a name for a type: not compared
-    if getattr(other, "_is_protocol", False):
+    if origin_of(given) in _UNIONS:
+        return all(fits(member, wanted) for member in typing.get_args(given))
+    if origin_of(wanted) in _UNIONS:
+        return any(fits(given, member) for member in typing.get_args(wanted))
+    if origin_of(given) is typing.Literal:
+        return all(fits(type(literal), wanted) for literal in typing.get_args(given))
+    given_class = _without_arguments(given)
+    wanted_class = _without_arguments(wanted)
+    if not isinstance(given_class, type) or not isinstance(wanted_class, type):
+        return True  # such as a wanted `Literal` or an alias, which are not compared
+    if getattr(wanted_class, "_is_protocol", False):
         return True
     try:
-        if not issubclass(one, (other, *_NUMBERS.get(other, ()))):
+        if not issubclass(given_class, (wanted_class, *_NUMBERS.get(wanted_class, ()))):
             return False
-    except TypeError:  # some classes refuse to be asked
+    except TypeError:  # a metaclass may refuse `issubclass`
         return True
-    # An ActorRef[A | B] may stand where an ActorRef[A] is wanted, and not the other way round.
-    inverse = ("__contravariant__", "__infer_variance__")
-    if any(getattr(p, name, False) for p in getattr(one, "__parameters__", ()) for name in inverse):
+    if given_class is not wanted_class or _may_be_contravariant(given_class):
         return True
-    inner, its = typing.get_args(given), typing.get_args(wanted)
-    if one is not other or len(inner) != len(its) or Ellipsis in inner or Ellipsis in its:
-        return True
-    return all(map(fits, inner, its))
+    return _arguments_fit(typing.get_args(given), typing.get_args(wanted))
 
 
-def named(kind: Any) -> str:
+def _may_be_contravariant(cls: type[Any]) -> bool:
+    """Return whether the arguments of a generic class may have to fit the other way round.
+
+    For example, an `ActorRef[A | B]` may stand where an `ActorRef[A]` is wanted.
+    """
+    return any(
+        getattr(parameter, "__contravariant__", False)
+        or getattr(parameter, "__infer_variance__", False)
+        for parameter in getattr(cls, "__parameters__", ())
+    )
+
+
+def _arguments_fit(given: tuple[Annotation, ...], wanted: tuple[Annotation, ...]) -> bool:
+    if len(given) != len(wanted) or Ellipsis in given or Ellipsis in wanted:
+        return True  # they cannot be compared one by one
+    return all(map(fits, given, wanted))
+
+
+def named(kind: Annotation) -> str:
     """Write a type as people do, such as `list[str]`."""
     if kind is None or kind is type(None):
         return "None"
@@ -136,18 +160,29 @@ def named(kind: Any) -> str:
     return with_public_modules(str(kind)).replace("typing.", "")
 
 
-def _plain(kind: Any) -> Any:
-    """Return the type that values have when the program runs."""
-    while True:
-        if typing.get_origin(kind) is typing.Annotated:
-            kind = kind.__origin__
-        elif isinstance(kind, typing.NewType):
-            kind = kind.__supertype__
-        else:
-            kind = type(None) if kind is None else kind
-            return dict if is_typeddict(typing.get_origin(kind) or kind) else kind
+def origin_of(annotation: object) -> Annotation:
+    """Call `typing.get_origin`. Given an `Annotation`, mypy would choose a wrong overload of it."""
+    return typing.get_origin(annotation)
 
 
-def _is_unknown(kind: Any) -> bool:
+def _without_arguments(annotation: Annotation) -> Annotation:
+    """Return `list` for `list[int]`, and any other annotation as it is."""
+    return origin_of(annotation) or annotation
+
+
+def _runtime_type(kind: Annotation) -> Annotation:
+    """Return the type that values have when the program runs, such as `dict` for a TypedDict."""
+    if origin_of(kind) is typing.Annotated:
+        return _runtime_type(kind.__origin__)
+    if isinstance(kind, typing.NewType):
+        return _runtime_type(kind.__supertype__)
+    if kind is None:
+        return types.NoneType
+    if is_typeddict(_without_arguments(kind)):
+        return dict
+    return kind
+
+
+def _is_unknown(kind: Annotation) -> bool:
     unknown = (typing.TypeVar, typing.ForwardRef, str)
     return kind is Any or kind is object or isinstance(kind, unknown)

@@ -92,8 +92,8 @@ class MessageEvent(SystemEvent):
 
     @override
     def __repr__(self) -> str:
-        caused = "" if self.parent is None else f" in {self.parent}"
-        what = f"{self.span}{caused}: {quoted(self.message)}"
+        parent = "" if self.parent is None else f" in {self.parent}"
+        what = f"{self.span}{parent}: {quoted(self.message)}"
         return f"<{type(self).__name__} {what} to {self.target} at {self.at:g}>"
 
 
@@ -126,7 +126,7 @@ class HandlerRaised(MessageEvent):
 
     Attributes:
         error: The exception.
-        declared: Whether the message declares it. Then it is a reply, and no sign of a defect.
+        declared: Whether the message declares it. Then it is a reply, and not a defect.
     """
 
     def __init__(

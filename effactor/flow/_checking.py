@@ -10,13 +10,13 @@ import inspect
 from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass
 from types import GenericAlias
-from typing import Any, NamedTuple, final, get_args, get_origin, get_type_hints
+from typing import Any, NamedTuple, final, get_args, get_type_hints
 
 from typing_extensions import override
 
 import effactor._type_hints as type_hints
 import effactor.flow._nodes as nodes
-from effactor._type_hints import Annotation, union
+from effactor._type_hints import Annotation, origin_of, union
 from effactor.agents._agent import AgentActor, types_of
 from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
 from effactor.flow._nodes import Continue, Done
@@ -76,7 +76,7 @@ def _types_of_function(function: Callable[..., object]) -> _StepTypes:
     except (TypeError, ValueError):
         return _StepTypes(Any, returned)
     argument = hints.get(parameters[0], Any) if parameters else Any
-    if get_origin(returned) is Generator:  # it may be a do-block, or an ordinary generator
+    if origin_of(returned) is Generator:  # it may be a do-block, or an ordinary generator
         return _StepTypes(argument, Any)
     if inspect.iscoroutinefunction(function):
         # A flow awaits the coroutine, but not its result, even if that is awaitable.
@@ -93,7 +93,7 @@ def _hints(function: Callable[..., object]) -> dict[str, Annotation]:
 
 def _tuple_items(annotation: Annotation) -> tuple[Annotation, ...]:
     """Return the types of the items of a tuple; none for any other type."""
-    return get_args(annotation) if get_origin(annotation) is tuple else ()
+    return get_args(annotation) if origin_of(annotation) is tuple else ()
 
 
 def _first_item(annotation: Annotation) -> Annotation:
@@ -315,12 +315,12 @@ class FlowChecker:
             # Its input and its output are pairs, with the state last.
             body = _StepTypes(_first_item(body.input), _first_item(body.output))
         outcomes: tuple[Annotation, ...] = (body.output,)
-        if get_origin(body.output) not in {None, Continue, Done} and get_args(body.output):
+        if origin_of(body.output) not in {None, Continue, Done} and get_args(body.output):
             outcomes = get_args(body.output)  # the members of a union
         if not all(_fits(outcome, union((Continue, Done))) for outcome in outcomes):
             what = f"must return Continue or Done, but returns {_named(body.output)}"
             self._problems.append(Problem(f"{place}.{STEP_NAMES[type(node)]}.body", what))
-        done_types = [outcome for outcome in outcomes if get_origin(outcome) is Done]
+        done_types = [outcome for outcome in outcomes if origin_of(outcome) is Done]
         if len(done_types) != 1:
             return _StepTypes(body.input, Any)
         return _StepTypes(body.input, get_args(done_types[0])[0])

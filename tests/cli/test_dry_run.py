@@ -123,7 +123,7 @@ def test_a_program_that_raises_is_drawn_and_told(shell: Shell) -> None:
     assert result.err.endswith("ZeroDivisionError: oops\n")
 
 
-def test_a_program_without_an_end_is_given_up(shell: Shell) -> None:
+def test_a_program_without_an_end_is_stopped(shell: Shell) -> None:
     result = shell.effactor("dry-run", "plan:endless")
     assert result.status == 1
     assert result.out == ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from importlib import import_module
+from typing import NamedTuple
 
 import click
 import pytest
@@ -12,19 +13,26 @@ from shell import Shell
 import effactor.__main__
 from effactor.cli._main import _COMMANDS  # pyright: ignore[reportPrivateUsage]
 
-# By module: its extra, and a line of the user's that needs it.
+
+class Need(NamedTuple):
+    """The extra of a module, and a line of the user's that needs the module."""
+
+    extra: str
+    line: str
+
+
 NEEDS = {
-    "redis": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
-    "hiredis": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
-    "msgspec": ("redis", 'RedisBroker("redis://127.0.0.1:1")'),
-    "confluent_kafka": ("kafka", 'KafkaBroker("kafka://127.0.0.1:1")'),
-    "yaml": ("yaml", 'from_yaml("agent: a", Registry())'),
-    "cronsim": ("cron", 'App("a").crontab("* * * * *")(nothing)'),
-    "hypothesis": ("testing", "import effactor.testing"),
-    "lupa": ("testing", "RedisModel()"),
-    "cloudpickle": ("processes", "import effactor_interpreters.hosts.pickling"),
-    "temporalio": ("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
-    "asyncpg": ("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
+    "redis": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "hiredis": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "msgspec": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "confluent_kafka": Need("kafka", 'KafkaBroker("kafka://127.0.0.1:1")'),
+    "yaml": Need("yaml", 'from_yaml("agent: a", Registry())'),
+    "cronsim": Need("cron", 'App("a").crontab("* * * * *")(nothing)'),
+    "hypothesis": Need("testing", "import effactor.testing"),
+    "lupa": Need("testing", "RedisModel()"),
+    "cloudpickle": Need("processes", "import effactor_interpreters.hosts.pickling"),
+    "temporalio": Need("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
+    "asyncpg": Need("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
 }
 SIMULATED = {"temporalio", "asyncpg"}  # a simulation needs neither
 
@@ -79,7 +87,11 @@ RUNNING = [
     "dry-run needy:plain",
     "dry-run needy:need",
 ]
-SIMULATING = ["simulate needy:need", "simulate needy:asks --json", "replay needy:need {token}"]
+SIMULATING = [
+    "simulate needy:need",
+    "simulate needy:asks --json",
+    "replay needy:need {token} --guided",
+]
 TOPICS = [
     "topics lag",
     "topics groups",
@@ -91,9 +103,22 @@ TOPICS = [
 KAFKA = [f"{command} --broker kafka://127.0.0.1:1" for command in TOPICS]
 
 CASES = [
-    *((module, NEEDS[module][0], command) for module in NEEDS for command in LOADING + RUNNING),
-    *((m, NEEDS[m][0], command) for m in NEEDS if m not in SIMULATED for command in SIMULATING),
-    *((module, "redis", it) for module in ("redis", "hiredis", "msgspec") for it in TOPICS),
+    *(
+        (module, need.extra, command)
+        for module, need in NEEDS.items()
+        for command in LOADING + RUNNING
+    ),
+    *(
+        (module, need.extra, command)
+        for module, need in NEEDS.items()
+        if module not in SIMULATED
+        for command in SIMULATING
+    ),
+    *(
+        (module, "redis", command)
+        for module in ("redis", "hiredis", "msgspec")
+        for command in TOPICS
+    ),
     *(("confluent_kafka", "kafka", command) for command in KAFKA),
     *(("msgspec", "kafka", command) for command in KAFKA),
     ("msgspec", "topics", "worker needy"),
@@ -126,12 +151,11 @@ def paths_below(path: str, command: click.Command) -> list[str]:
 
 
 def hide(monkeypatch: pytest.MonkeyPatch, package: str) -> None:
-    for name in {package, *(it for it in sys.modules if it.startswith(f"{package}."))}:
+    submodules = [name for name in sys.modules if name.startswith(f"{package}.")]
+    for name in (package, *submodules):
         monkeypatch.setitem(sys.modules, name, None)
-    for name in (
-        "effactor.testing",
-        "effactor_interpreters.hosts.pickling",
-    ):  # they check on import
+    # These check for their extra only while they are imported.
+    for name in ("effactor.testing", "effactor_interpreters.hosts.pickling"):
         monkeypatch.delitem(sys.modules, name, raising=False)
 
 
@@ -147,7 +171,7 @@ def test_a_missing_extra_gives_one_line(
     import_module("redis.asyncio")
     for name in ("redis.broker", "redis.model", "kafka.broker"):
         import_module(f"effactor_interpreters.brokers.{name}")
-    shell.write("needy.py", NEEDY.format(line=NEEDS[module][1]))
+    shell.write("needy.py", NEEDY.format(line=NEEDS[module].line))
     shell.write("early.py", "from needy import *\nneed()")
     shell.write("steps.py", "def same(value: int) -> int: return value")
     shell.write("flow.json", FLOW)
@@ -164,7 +188,7 @@ def test_a_missing_extra_gives_one_line(
         assert shell.effactor("run", "make:file").status == 0
     token = simulate(pure(None)).token
     hide(monkeypatch, module)
-    said = shell.effactor(*command.format(token=token).split(), *["--guided"] * ("{" in command))
+    said = shell.effactor(*command.format(token=token).split())
     assert said.status == 2, said
     assert said.out == "", said
     assert said.err.count("\n") == 1, said
@@ -178,9 +202,9 @@ FLOW = '{"flow": [{"pure": "same"}]}'
 def test_every_command_needs_the_extra_cli(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], module: str
 ) -> None:
-    every = commands()
+    all_commands = commands()
     hide(monkeypatch, module)
-    for command in every:
+    for command in all_commands:
         monkeypatch.setattr(sys, "argv", ["effactor", *command.split()])
         assert effactor.__main__.main() == 2
         said = capsys.readouterr().err
@@ -188,6 +212,7 @@ def test_every_command_needs_the_extra_cli(
 
 
 def test_the_table_has_every_command_that_can_need_an_extra() -> None:
-    without = [it for it in commands() if not any(case[2].startswith(it) for case in CASES)]
+    tested = [command_line for _, _, command_line in CASES]
+    without = [name for name in commands() if not any(line.startswith(name) for line in tested)]
     only_sqlite = ["list", "show", "result", "restart", "signal", "cancel"]
     assert without == [f"runs {command}" for command in only_sqlite]

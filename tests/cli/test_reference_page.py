@@ -58,7 +58,7 @@ def _command(command: click.Command, context: click.Context) -> Iterator[str]:
     if context.parent is not None:
         usage = " ".join(command.collect_usage_pieces(context))
         yield f"Usage: `{context.command_path} {usage}`\n"
-    options = [each for each in command.params if isinstance(each, click.Option)]
+    options = [option for option in command.params if isinstance(option, click.Option)]
     if options:
         yield "| option | meaning |\n| --- | --- |"
         for option in options:

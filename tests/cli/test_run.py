@@ -109,7 +109,8 @@ def test_outcomes_are_counted_and_noted(shell: Shell) -> None:
     rows = [line.split() for line in result.out.splitlines() if line.strip()]
     assert result.status == 0
     assert rows[:2] == [["3", "aa"], ["1", "bad", "line", "2:", "bad"]]
-    assert rows[-1][:3] == ["4", "in", rows[-1][2]]
+    assert rows[-1][:2] == ["4", "in"]
+    assert len(rows[-1]) >= 3
 
 
 def test_the_table_shows_eight_notes_of_a_label_and_json_all(shell: Shell) -> None:

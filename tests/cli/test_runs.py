@@ -55,10 +55,11 @@ def order(cents, client=None):
     yield from free_call(abs, -1)
     return (yield from free_signal("approved"))
 
-PROGRAMS, CLIENTS = [order], {"bank": object()}
+PROGRAMS = [order]
+CLIENTS = {"bank": object()}
 
-async def until(durable, run, is_so):
-    while not is_so(await durable.status(run)):
+async def until(durable, run, condition):
+    while not condition(await durable.status(run)):
         await asyncio.sleep(0.005)
 
 async def fill(**more):
@@ -68,18 +69,18 @@ async def fill(**more):
         for run, cents in {"paid": 5, "declined": 500, "waiting": 7}.items():
             await durable.start(order(cents), id=run)
         await durable.signal("paid", "approved", Receipt(1))
-        await until(durable, "paid", lambda it: it.state == "succeeded")
-        await until(durable, "declined", lambda it: it.state == "failed")
+        await until(durable, "paid", lambda status: status.state == "succeeded")
+        await until(durable, "declined", lambda status: status.state == "failed")
         stored = Durable(system, "shop.db", [])  # the owner knows it before the file does
-        await until(stored, "waiting", lambda it: "approved" in str(it.waits))
+        await until(stored, "waiting", lambda status: "approved" in str(status.waits))
 
-async def resume(programs, run, is_so, call=None):
+async def resume(programs, run, condition, call=None):
     async with ActorSystem() as system, Durable(
         system, "shop.db", programs, actors=[Card], shared=CLIENTS
     ) as durable:
         if call is not None:
             await durable.start(call, id=run)
-        await until(durable, run, is_so)
+        await until(durable, run, condition)
 
 async def own():
     async with ActorSystem() as system, Durable(
@@ -153,7 +154,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
     assert lines(shop, "show shop.db paid")[-2] == "4 TIME succeeded -> Receipt(total=1)"
     assert lines(shop, "show shop.db declined")[-1] == "failed: Declined: too much"
     run = data(shop, "show shop.db waiting")
-    assert [each["kind"] for each in run["events"]] == ["start", "step", "step"]
+    assert [event["kind"] for event in run["events"]] == ["start", "step", "step"]
     assert run["state"] == "running"
     assert run["inbox"][0]["value"] == "'hello'"
     assert json.loads(lines(shop, "show shop.db waiting --format json")[0]) == run
@@ -181,7 +182,7 @@ def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
     for given, value in [([], None), (["true"], True), (["yes"], "yes"), (["--", "-5"], -5)]:
         assert data(shop, "signal shop.db waiting x", *given)["value"] == value
     lines(shop, "signal shop.db waiting x", '{"$tuple": [1]}')
-    values = [each["value"] for each in data(shop, "show shop.db waiting")["inbox"]]
+    values = [item["value"] for item in data(shop, "show shop.db waiting")["inbox"]]
     assert values == ["None", "True", "'yes'", "-5", "{'$tuple': [1]}"]
 
 
@@ -202,7 +203,7 @@ def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: She
 
 
 def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
-    python("resume([], 'waiting', lambda it: it.state == 'stuck')")
+    python("resume([], 'waiting', lambda status: status.state == 'stuck')")
     assert lines(shop, "show shop.db waiting")[-1].startswith("stuck: its program order is not")
     assert lines(shop, "cancel shop.db waiting") == ["cancellation stored; the run is stuck"]
     assert data(shop, "cancel shop.db waiting --force")["state"] == "cancelled"
@@ -238,7 +239,7 @@ def test_restart_continues_only_a_failed_run(shop: Shell) -> None:
 
 
 def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
-    waits = "lambda it: 'approved' in str(it.waits)"
+    waits = "lambda status: 'approved' in str(status.waits)"
     python(f"resume(PROGRAMS, 'client', {waits}, order(1, CLIENTS['bank']))")
     shop.write(
         "purchases.py", ORDERS.replace("Receipt", "Bill") + "OLD = {'purchases.Receipt': Bill}"
@@ -272,19 +273,21 @@ def test_prune_deletes_the_old_replies_in_postgres(
 ) -> None:
     shell.write("purchases.py", ORDERS)
     python(f"fill(store={postgres_url!r})")
-    all_ = "SELECT id FROM effactor_replies UNION ALL SELECT state FROM effactor_actors ORDER BY 1"
-    young = postgres_server.sql(all_, postgres_url)
+    all_rows = (
+        "SELECT id FROM effactor_replies UNION ALL SELECT state FROM effactor_actors ORDER BY 1"
+    )
+    young = postgres_server.sql(all_rows, postgres_url)
     assert young
     old = "INSERT INTO effactor_replies SELECT 'b', n, 1, '', '' FROM generate_series(0, 5000) n"
     postgres_server.sql(old, postgres_url)
     prune = "prune shop.db --older-than 1d --store"
     lines(shell, f"{prune} {postgres_url}")
-    assert postgres_server.sql(all_, postgres_url) == young
+    assert postgres_server.sql(all_rows, postgres_url) == young
     for wrong in f"{postgres_url}x", postgres_url.replace("//", "/"):
         said = shell.effactor("runs", *prune.split(), wrong)
         assert said.status == 2
         assert said.err.count("\n") == 1
-        assert ("sesame" in said.err) is False
+        assert "sesame" not in said.err
 
 
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
@@ -292,7 +295,7 @@ def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     waits = f"json_array(json_array('0', 'step', {evil}))"
     sql(f"UPDATE runs SET call = {evil}, reason = {evil}, waits = {waits}")  # noqa: S608
     sql(f"UPDATE events SET what = {evil}, body = {evil}")  # noqa: S608
-    shows = [f"show shop.db waiting --format {each}" for each in ("text", "mermaid", "html")]
+    shows = [f"show shop.db waiting --format {name}" for name in ("text", "mermaid", "html")]
     for command in ("list shop.db", "list shop.db --json", "show shop.db paid --json", *shows):
         said = shop.effactor("runs", *command.split())
         assert said.status == 0

@@ -71,9 +71,9 @@ def race(shell: Shell) -> None:
 
 
 def token_in(text: str) -> str:
-    found = re.search(r"effactor replay race:race (ef5:\S+)", text)
-    assert found is not None, text
-    return found[1]
+    match = re.search(r"effactor replay race:race (ef5:\S+)", text)
+    assert match is not None, text
+    return match[1]
 
 
 def test_a_failure_is_told_with_the_command_that_replays_it(shell: Shell) -> None:
@@ -89,7 +89,8 @@ def test_a_failure_is_told_with_the_command_that_replays_it(shell: Shell) -> Non
 
 def test_a_replay_shows_the_same_run_each_time(shell: Shell) -> None:
     token = token_in(shell.effactor("simulate", "race:race").out)
-    first, second = (shell.effactor("replay", "race:race", token, "--trace") for _ in "12")
+    first = shell.effactor("replay", "race:race", token, "--trace")
+    second = shell.effactor("replay", "race:race", token, "--trace")
     assert first == second
     assert re.search(r"steps, digest \w+\n$", first.out)
 
@@ -109,7 +110,7 @@ def test_trace_lists_everything_that_happened(shell: Shell) -> None:
     story = shell.effactor("replay", "race:race", token, "--trace").out
     assert story.index("/b#1: ask /last 'b'") < story.index("/a#1: ask /last 'a'")
     assert "/a#1: begin" in story
-    # The picture has of these only the one that was chosen against the default.
+    # Without --trace, only the beginning that differs from the default order is shown.
     assert shell.effactor("replay", "race:race", token).out.count("begin") == 1
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from effactor import ActorSystem
 from effactor.interpreters import RedisBroker
@@ -12,7 +12,7 @@ from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer
-    from shell import Shell
+    from shell import Said, Shell
 
 numbers = topic("numbers", int, partitions=2)
 
@@ -79,17 +79,19 @@ def test_dead_letters_are_listed_sent_again_and_dropped(
 ) -> None:
     url = f"{redis_server.url}/5"
 
-    async def first(of: Any, *sent: Any) -> Any:
+    async def first_received(message_type: type[object], *sent: object) -> object:
         async with ActorSystem(broker=RedisBroker(url)) as system:
-            received = aiter(system.messages(Subscription(topic("numbers", of), group="all")))
-            for each in sent:
-                await system.publish(topic("numbers", object), each, key="ada")
+            received = aiter(
+                system.messages(Subscription(topic("numbers", message_type), group="all"))
+            )
+            for message in sent:
+                await system.publish(topic("numbers", object), message, key="ada")
             return await anext(received)
 
-    def command(*words: str) -> Any:
+    def command(*words: str) -> Said:
         return shell.effactor("topics", "dead-letters", *words, "--broker", url)
 
-    assert asyncio.run(first(int, "one", "two", 3)) == 3
+    assert asyncio.run(first_received(int, "one", "two", 3)) == 3
     one, two = json.loads(command("list", "numbers", "--json").out)
     assert one["group"] == "all"
     assert one["key"] == "ada"
@@ -102,5 +104,5 @@ def test_dead_letters_are_listed_sent_again_and_dropped(
     (line,) = command("drop", one["id"]).out.splitlines()
     assert one["reason"] in line
     assert json.loads(command("resend", "--json").out) == [two]
-    assert asyncio.run(first(str)) == "two"
-    assert [each["message"] for each in json.loads(command("list", "--json").out)] == ["3"]
+    assert asyncio.run(first_received(str)) == "two"
+    assert [row["message"] for row in json.loads(command("list", "--json").out)] == ["3"]

@@ -44,8 +44,8 @@ def size(text: str) -> int:
     return len(text)
 
 
-def merge(found: tuple[list[str], str]) -> str:
-    return found[1]
+def merge(results: tuple[list[str], str]) -> str:
+    return results[1]
 
 
 def triple(text: str) -> tuple[str, str, str]:
@@ -152,7 +152,7 @@ def test_what_fits_is_no_problem(flow: Flow[Any, Any]) -> None:
     ],
 )
 def test_what_cannot_fit_is_a_problem_with_its_place(flow: Flow[Any, Any], problem: str) -> None:
-    assert [str(each) for each in check(flow)] == [problem]
+    assert list(map(str, check(flow))) == [problem]
 
 
 class Page(TypedDict):
@@ -160,20 +160,20 @@ class Page(TypedDict):
 
 
 class Closable(Protocol):
-    """What a class is not known to be, because nobody may ask."""
+    """A protocol that `issubclass` refuses, because it is not `runtime_checkable`."""
 
     def close(self) -> None: ...
 
 
-class Unasked(type):
-    """A class of classes that do not say what is one of them."""
+class RefusingMetaclass(type):
+    """Its classes raise an error in `issubclass`."""
 
     def __subclasscheck__(cls, subclass: type) -> bool:
         raise TypeError
 
 
-class Secret(metaclass=Unasked):
-    """One of them."""
+class Secret(metaclass=RefusingMetaclass):
+    """A class for which `issubclass` raises."""
 
 
 Id = NewType("Id", int)
@@ -242,15 +242,15 @@ def test_what_is_awaited_is_what_the_next_step_takes(function: Any) -> None:
 
 def test_problems_inside_have_their_whole_place() -> None:
     inner = any_pure(excuse).flat_map(any_agent(Search)).flat_map(any_agent(Writer))
-    found = check(any_agent(Writer).tap(any_pure(anything).recover_with(inner)))
-    assert [each.place for each in found] == ["flow[1].tap[1].recover_with[2]"]
+    problems = check(any_agent(Writer).tap(any_pure(anything).recover_with(inner)))
+    assert [problem.place for problem in problems] == ["flow[1].tap[1].recover_with[2]"]
 
 
 @given(flows())
 def test_flows_that_take_anything_have_no_problems(flow: Flow[Any, Any]) -> None:
-    # Their agents and functions take any value; but a loop's state is a pair, and ends do not come.
-    known = "must return Continue or Done", "never runs"
-    assert all(each.what.startswith(known) for each in check(flow))
+    # Their agents and functions take any value, so only loops and branches can have problems.
+    allowed = ("must return Continue or Done", "never runs")
+    assert all(problem.what.startswith(allowed) for problem in check(flow))
 
 
 @pytest.mark.slow

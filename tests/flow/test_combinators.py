@@ -305,7 +305,9 @@ def test_zip_all_drops_no_input_and_no_flow_w38(world: World) -> None:
 
 
 def test_what_runs_at_once_takes_as_long_as_the_longest(world: World) -> None:
-    one, two, three = (agent(Job(str(n), n)) for n in (1, 2, 3))
+    one = agent(Job("1", 1))
+    two = agent(Job("2", 2))
+    three = agent(Job("3", 3))
     assert run(world, one.zip(three), least=3) == ("1(x)", "3(x)")
     assert run(world, broadcast(one, two, three), least=3) == ("1(x)", "2(x)", "3(x)")
     assert run(world, zip_all(three, one), ["x", "y"], least=3) == ["3(x)", "1(y)"]
@@ -330,11 +332,11 @@ def test_first_success_passes_over_failures_w38(world: World) -> None:
 
 def test_at_least_waits_for_all_and_counts_them(world: World) -> None:
     slow = agent(Job("slow", 2))
-    got = run(world, at_least(2, slow, fails, a), least=2)
-    assert got == QuorumResult(("slow(x)", "a(x)"), (boom,))
+    quorum = run(world, at_least(2, slow, fails, a), least=2)
+    assert quorum == QuorumResult(("slow(x)", "a(x)"), (boom,))
     late = OSError("late")
-    got = run(world, at_least(1, agent(Job("late", 1, late)), fails, a), least=1)
-    assert got == QuorumResult(("a(x)",), (late, boom))  # in the order of the flows
+    quorum = run(world, at_least(1, agent(Job("late", 1, late)), fails, a), least=1)
+    assert quorum == QuorumResult(("a(x)",), (late, boom))  # in the order of the flows
     too_few = at_least(2, fails, a, fails)
     assert run(world, too_few.recover(failures)) == (boom, boom)
     assert run(world, too_few.recover(str)).startswith("2 of 3 programs failed, but 2 must")
@@ -370,17 +372,19 @@ Seen = dict[str, list[int]]
 def collect(given: tuple[int, Seen]) -> tuple[Continue[int] | Done[list[int]], Seen]:
     n, state = given
     state["seen"].append(n)
-    return (Continue(n - 1) if n else Done(state["seen"])), state
+    if n:
+        return Continue(n - 1), state
+    return Done(state["seen"]), state
 
 
 def test_a_loop_may_have_a_state_that_no_other_run_sees_w38(world: World) -> None:
-    begin = {"seen": [7]}
-    flow = loop_with_state(pure(collect), init_state=begin)
+    first_state = {"seen": [7]}
+    flow = loop_with_state(pure(collect), init_state=first_state)
     for _ in range(2):
         assert run(world, flow, 2) == [7, 2, 1, 0]
-    assert begin == {"seen": [7]}
-    begin["seen"].append(8)
-    assert run(world, flow, 0) == [7, 0]  # nor does the flow change with its maker's value
+    assert first_state == {"seen": [7]}
+    first_state["seen"].append(8)
+    assert run(world, flow, 0) == [7, 0]  # the flow has a copy of the state
 
 
 def test_a_function_may_make_the_state_of_each_run(world: World) -> None:
@@ -401,26 +405,27 @@ def test_a_timeout_is_for_any_flow(world: World) -> None:
 
 
 def test_concurrency_limits_how_many_agents_work_at_once(world: World) -> None:
-    def workers(most: int) -> int:
-        working = highest = 0
+    def most_workers(limit: int) -> int:
+        working = 0
+        highest = 0
         for line in log:
             working += {"begins": 1, "ends": -1}[line.split()[-1]]
             highest = max(highest, working)
-        assert highest <= most
+        assert highest <= limit
         return highest
 
     ones = [agent(Job(str(n), 1)) for n in range(6)]
     assert run(world, broadcast(*ones).concurrency(2), least=3) == tuple(
         f"{n}(x)" for n in range(6)
     )
-    assert workers(2) == 2
+    assert most_workers(2) == 2
     one_by_one = broadcast(*ones[:3]).concurrency(1)
     run(world, broadcast(one_by_one, *ones[3:]).concurrency(4), least=3)
-    assert workers(4) == 4
+    assert most_workers(4) == 4
     # Whoever waits for an inner permit keeps no outer one from the others.
     in_turn = ones[3].flat_map(ones[4]).flat_map(ones[5])
     run(world, broadcast(one_by_one, in_turn).concurrency(2), least=3)
-    # A flow that has gone round holds nothing.
+    # A round of a loop gives back its permit.
     run(world, loop(pure(countdown).tap(ones[0]).concurrency(1)), 2, least=3)
 
 
@@ -428,12 +433,13 @@ def test_a_flow_never_changes() -> None:
     flow: Any = pure(len).map(str)
     before = hash(flow)
     with pytest.raises(
-        AttributeError, match="cannot change function of a Map: flows are immutable"
+        AttributeError, match="cannot change function of a MapStep: flows are immutable"
     ):
         flow.function = repr
-    with pytest.raises(AttributeError, match="cannot change source of a Map"):
+    with pytest.raises(AttributeError, match="cannot change source of a MapStep"):
         del flow.source
     with pytest.raises(AttributeError, match="other"):
         flow.other = 1
     assert hash(flow) == before
-    assert pickle.loads(pickle.dumps(flow)) == copy.deepcopy(flow) == flow
+    assert pickle.loads(pickle.dumps(flow)) == flow
+    assert copy.deepcopy(flow) == flow

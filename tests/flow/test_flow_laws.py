@@ -24,7 +24,7 @@ from flows import (
 )
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from returns.result import Success
+from returns.result import Result, Success
 from worlds import WORLDS
 
 from effactor.flow import (
@@ -55,13 +55,17 @@ if TYPE_CHECKING:
 LIVE, QUEUED, _, SIMULATED, SIMULATED_OTHERWISE = WORLDS
 
 
+def ending_of(result: Result[object, Exception]) -> str:
+    return told(result.unwrap()) if isinstance(result, Success) else "failed"
+
+
 def outcome(world: World, flow: AnyFlow, value: Any) -> str:
     """Run a flow and tell how it ended; nothing must be left of it."""
 
     async def body(system: ActorSystem) -> str:
         result = await system.run_free(flow.to_program(value).attempt())
         assert not system_of(system).cells
-        return told(result.unwrap()) if isinstance(result, Success) else "failed"
+        return ending_of(result)
 
     return world.run(body)
 
@@ -81,7 +85,7 @@ def test_no_order_of_events_changes_how_a_flow_ends(flow: AnyFlow) -> None:
 
     def scenario(sim: Simulation) -> None:
         result = sim.run(flow.to_program(0).attempt())
-        assert (told(result.unwrap()) if isinstance(result, Success) else "failed") == expected
+        assert ending_of(result) == expected
         assert not system_of(sim.system).cells
 
     # Messages take less than the second of these flows' timeouts.
@@ -137,7 +141,7 @@ LAWS: dict[str, Callable[[AnyFlow, AnyFlow, AnyFlow], Law]] = {
     "a failure has a fallback": lambda a, _b, _c: (agent(Refuses).fallback_to(a), a),
     "a failure is no fallback": lambda a, _b, _c: (a.fallback_to(agent(Refuses)), a),
     "recover does not touch answers": lambda a, b, _c: (a.recover(f).recover_with(b), a.recover(f)),
-    "recover goes on with the exception": lambda a, _b, _c: (
+    "recover continues with the exception": lambda a, _b, _c: (
         a.flat_map(pure(refuse)).recover(g),
         pure(refuse).recover(g),
     ),
@@ -155,7 +159,7 @@ LAWS: dict[str, Callable[[AnyFlow, AnyFlow, AnyFlow], Law]] = {
         pure(both).flat_map(zip_all(a, b)),
         pure(both).flat_map(a.zip(b)),
     ),
-    "a race with who never ends": lambda a, _b, _c: (race(agent(Hangs), a), a),
+    "a race with a flow that never ends": lambda a, _b, _c: (race(agent(Hangs), a), a),
     "the first success of failures and one": lambda a, _b, _c: (
         first_success(agent(Refuses), a, agent(Refuses)),
         a,
@@ -164,7 +168,7 @@ LAWS: dict[str, Callable[[AnyFlow, AnyFlow, AnyFlow], Law]] = {
         at_least(2, a, b).map(lambda quorum: quorum.succeeded),
         broadcast(a, b),
     ),
-    "at least two of a failure and who never ends": lambda a, _b, _c: (
+    "at least two of a failure and a flow that never ends": lambda a, _b, _c: (
         at_least(2, agent(Hangs), agent(Refuses)).fallback_to(a),
         a,
     ),

@@ -1,4 +1,4 @@
-"""Following a flow changes nothing: all of it is executed, once, and everything is told."""
+"""Following a flow changes nothing: all of it is executed, once, and each task has its events."""
 
 from __future__ import annotations
 
@@ -82,7 +82,8 @@ def test_every_node_is_executed_when_the_flow_is_followed_w32(world: World) -> N
     b = agent(Job("b"))
 
     def done(given: tuple[Any, Any]) -> tuple[Done[Any], Any]:
-        return Done(given[0]), given[1]
+        value, state = given
+        return Done(value), state
 
     flow: AnyFlow = (
         a.zip(b)
@@ -99,6 +100,7 @@ def test_every_node_is_executed_when_the_flow_is_followed_w32(world: World) -> N
     )
     log.clear()
     events, _ = follow(world, flow, "x")
-    told_of = [event.agent_path for event in events if event.type == "task_started"]
-    assert len(told_of) - 1 == len([line for line in log if line.endswith(" begins")])
-    assert 12 <= len(told_of) - 1 <= 13  # the loser of the race may not have begun
+    starts = [event for event in events if event.type == "task_started"]
+    started_agents = len(starts) - 1  # the whole flow is a task, too
+    assert started_agents == len([line for line in log if line.endswith(" begins")])
+    assert 12 <= started_agents <= 13  # the loser of the race may not have begun

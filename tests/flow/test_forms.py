@@ -1,4 +1,4 @@
-"""A flow, its dictionary, its JSON and its YAML say the same; nothing else gets a say."""
+"""A flow, its dictionary, its JSON and its YAML say the same; nothing else is read."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-import flows as known
+import flows as flows_module
 import jsonschema
 import pytest
 import yaml
@@ -34,7 +34,7 @@ from effactor.flow import (
 )
 from effactor.moa import moa_layer, moa_tree
 
-NAMES = Registry(known)
+NAMES = Registry(flows_module)
 SCHEMA: Any = jsonschema.Draft202012Validator(schema(NAMES))
 
 
@@ -44,7 +44,8 @@ def test_all_three_forms_give_back_an_equal_flow(flow: Flow[Any, Any]) -> None:
     assert from_dict(written, NAMES) == flow
     assert from_json(to_json(flow, NAMES), NAMES) == flow
     assert from_yaml(to_yaml(flow, NAMES), NAMES) == flow
-    assert yaml.safe_load(to_yaml(flow, NAMES)) == json.loads(to_json(flow, NAMES)) == written
+    assert yaml.safe_load(to_yaml(flow, NAMES)) == written
+    assert json.loads(to_json(flow, NAMES)) == written
     SCHEMA.validate(written)
     # Without a registry the names are those that every registry knows.
     assert from_dict(to_dict(flow), NAMES) == flow
@@ -163,7 +164,7 @@ def test_what_has_no_name_is_an_error_with_all_places() -> None:
 def test_a_registry_gives_a_name_to_anything() -> None:
     double = partial(pow, 2)
     flow = pure(double).map(f)
-    names = Registry(known, double=double)
+    names = Registry(flows_module, double=double)
     assert to_dict(flow, names)["flow"] == [{"pure": "double"}, {"map": "f"}]
     assert from_dict(to_dict(flow, names), names) == flow
 
@@ -231,9 +232,9 @@ def test_two_classes_of_one_name_are_never_confused() -> None:
 
 def module(name: str, **members: Any) -> ModuleType:
     """Make a module."""
-    made = ModuleType(name)
-    vars(made).update(members)
-    return made
+    new_module = ModuleType(name)
+    vars(new_module).update(members)
+    return new_module
 
 
 def made_in(home: str, name: str) -> Any:
@@ -281,13 +282,13 @@ def test_a_decorated_function_is_not_the_one_inside() -> None:
     def loud(value: Any) -> Any:
         return value
 
-    for each in (plain, loud):
-        each.__module__ = "shop"
-        each.__qualname__ = "plain"
+    for function in (plain, loud):
+        function.__module__ = "shop"
+        function.__qualname__ = "plain"
     names = Registry(module("shop", plain=plain, loud=loud))
-    for each, name in ((plain, "plain"), (loud, "loud")):
-        assert to_dict(pure(each), names)["flow"] == {"pure": name}
-        assert from_dict({"flow": {"pure": name}}, names) == pure(each)
+    for function, name in ((plain, "plain"), (loud, "loud")):
+        assert to_dict(pure(function), names)["flow"] == {"pure": name}
+        assert from_dict({"flow": {"pure": name}}, names) == pure(function)
 
 
 def test_what_is_no_source_of_names_is_refused_with_the_way_out() -> None:
@@ -312,13 +313,12 @@ def test_names_that_every_registry_holds_yield_to_those_of_the_user() -> None:
     def result(value: Any) -> Any:
         return value
 
-    module: Any = ModuleType("shop")
-    module.result = result  # mixtures of agents have one of that name
+    shop = module("shop", result=result)  # mixtures of agents have a function of that name
     result.__module__ = "shop"
     result.__qualname__ = "result"
-    for names in (Registry(module), Registry(Registry(), module)):
-        assert from_dict({"flow": {"pure": "result"}}, names) == pure(module.result)
-        assert to_dict(pure(module.result), names)["flow"] == {"pure": "result"}
+    for names in (Registry(shop), Registry(Registry(), shop)):
+        assert from_dict({"flow": {"pure": "result"}}, names) == pure(result)
+        assert to_dict(pure(result), names)["flow"] == {"pure": "result"}
 
 
 def test_reading_imports_and_evaluates_nothing() -> None:

@@ -1,4 +1,4 @@
-"""Who has lost, or is late, is interrupted at once, and nothing is left of any flow."""
+"""A flow that has lost a race, or is late, is interrupted at once, and nothing is left of it."""
 
 from __future__ import annotations
 
@@ -70,8 +70,8 @@ def test_at_least_fails_as_soon_as_too_few_can_succeed(world: World) -> None:
         return str(error)
 
     late = at_least(3, hangs, a, fails_late, fails)
-    said = "2 of 4 programs failed, but 3 must succeed: ValueError: boom; ValueError: boom"
-    assert run(world, late.recover(words), least=1) == said
+    text = "2 of 4 programs failed, but 3 must succeed: ValueError: boom; ValueError: boom"
+    assert run(world, late.recover(words), least=1) == text
     assert log[-1] == "hangs is interrupted"
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import reduce
 from typing import Any
 
-import flows as known
+import flows as flows_module
 import pytest
 from flows import F, G, both, f, flows, is_even, told
 from hypothesis import given
@@ -16,6 +16,7 @@ from effactor.flow import (
     agent,
     at_least,
     broadcast,
+    check,
     from_yaml,
     pure,
     to_mermaid,
@@ -23,7 +24,7 @@ from effactor.flow import (
     zip_all,
 )
 
-NAMES = Registry(known)
+NAMES = Registry(flows_module)
 
 
 @given(flows())
@@ -66,7 +67,7 @@ flowchart LR
 
 
 @pytest.mark.parametrize(
-    ("flow", "begins", "second_way"),
+    ("flow", "begins", "second_arrow"),
     [
         (zip_all(agent(F), agent(G)), 'n0{{"one each"}}', "n0 --> n2"),
         (at_least(1, agent(F), agent(G)), 'n0{{"at least 1"}}', "n0 --> n2"),
@@ -76,18 +77,19 @@ flowchart LR
     ids=["zip_all", "at_least", "fallback_to", "recover_with"],
 )
 def test_the_way_to_each_agent_is_drawn_w37(
-    flow: Flow[Any, Any], begins: str, second_way: str
+    flow: Flow[Any, Any], begins: str, second_arrow: str
 ) -> None:
     boxes = [begins, 'n1(["F"])', 'n2(["G"])', "n3(( ))"]
-    ways = ["n0 --> n1", "n1 --> n3", second_way, "n2 --> n3"]
-    assert [line.strip() for line in to_mermaid(flow).splitlines()[1:]] == boxes + ways
+    arrows = ["n0 --> n1", "n1 --> n3", second_arrow, "n2 --> n3"]
+    assert [line.strip() for line in to_mermaid(flow).splitlines()[1:]] == boxes + arrows
 
 
 def test_labels_cannot_break_out() -> None:
     def evil(value: Any) -> Any:
         return value
 
-    evil.__name__ = evil.__qualname__ = '"]; <script>&'
+    evil.__name__ = '"]; <script>&'
+    evil.__qualname__ = evil.__name__
     flow = pure(evil)
     assert "<script>" not in to_mermaid(flow)
     assert '"];' not in to_mermaid(flow).splitlines()[1][:-2]
@@ -111,8 +113,8 @@ def _named(name: str) -> Flow[Any, Any]:
 @pytest.mark.parametrize("number", [14, 5_000])
 def test_a_chain_is_drawn_alike_however_it_nests(number: int) -> None:
     steps = [_named(f"step{n}") for n in range(number)]
-    left = reduce(lambda some, one: some.flat_map(one), steps)
-    right = reduce(lambda some, one: one.flat_map(some), reversed(steps))
+    left = reduce(lambda chain, step: chain.flat_map(step), steps)
+    right = reduce(lambda chain, step: step.flat_map(chain), reversed(steps))
     assert left != right
     assert to_mermaid(left) == to_mermaid(right)
     assert "step13" in to_mermaid(right)
@@ -128,6 +130,15 @@ def test_a_part_that_stands_in_very_many_places_is_drawn_in_some(twice: str) -> 
 
 def test_a_picture_of_very_many_flows_beside_each_other_counts_the_rest() -> None:
     assert '"802 more"' in to_mermaid(broadcast(*[agent(F)] * 1_001))
+
+
+def test_a_users_subclass_of_flow_is_a_box_and_fits_every_step() -> None:
+    class Custom(Flow[Any, Any]):
+        __slots__ = ()
+
+    flow = Custom().map(f)
+    assert 'n0["Custom"]' in to_mermaid(flow)
+    assert check(flow) == ()
 
 
 def test_only_flows_are_drawn() -> None:

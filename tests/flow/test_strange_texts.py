@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
-import flows as known
+import flows as flows_module
 import pytest
 from counted_calls import calls_in
 from flows import flows
@@ -35,7 +35,7 @@ from effactor.flow._serialization.json_yaml import check_text
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-NAMES = Registry(known)
+NAMES = Registry(flows_module)
 HUGE = st.integers(20_000, 20_001).map(lambda bits: 1 << bits)
 """Numbers that Python refuses to write in decimal."""
 
@@ -95,7 +95,7 @@ def test_reading_calls_nothing_that_the_registry_names(flow: Flow[Any, Any]) -> 
 
     names = {
         name: Armed if is_agent(value) else armed
-        for name, value in vars(known).items()
+        for name, value in vars(flows_module).items()
         if callable(value) and not isinstance(value, Flow)
     }
     document = to_dict(flow, NAMES)
@@ -194,7 +194,8 @@ def test_twice_the_text_is_no_more_than_twice_the_work(document: Callable[[int],
         with suppress(BadFlow):
             check_text(text, NAMES, is_json=True)
 
-    once, twice = (json.dumps(document(n)) for n in (400, 800))
+    once = json.dumps(document(400))
+    twice = json.dumps(document(800))
     assert calls_in(lambda: read(twice)) < 2.2 * calls_in(lambda: read(once))
 
 

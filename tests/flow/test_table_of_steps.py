@@ -25,10 +25,12 @@ SCHEDULES: Final = {"exponential": exponential, "recurs": recurs}
 
 @pytest.mark.parametrize(("python", "written"), ROWS)
 def test_a_row_says_the_same_twice(python: str, written: str) -> None:
-    further = python.startswith(".")
-    made = eval(f"agent(Search){python}" if further else python, PYTHON | SCHEDULES)  # noqa: S307 - our own
-    step = yaml.safe_load(written)
-    assert from_dict({"flow": ["Search", step] if further else step}, NAMES) == made
+    steps = yaml.safe_load(written)
+    if python.startswith("."):  # a method needs a step before it
+        python = f"agent(Search){python}"
+        steps = ["Search", steps]
+    expected = eval(python, PYTHON | SCHEDULES)  # noqa: S307 - the text is from our guide
+    assert from_dict({"flow": steps}, NAMES) == expected
 
 
 def test_no_step_is_missing() -> None:

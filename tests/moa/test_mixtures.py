@@ -99,9 +99,9 @@ async def test_every_proposer_is_followed_to_its_end(system: ActorSystem) -> Non
 async def test_too_few_proposals_fail_with_all_reasons(system: ActorSystem) -> None:
     tree = moa_tree([moa_layer([Says, Hangs, Broken], Joins, min_success=2, timeout=1)])
     answer = MoASystem(AgentSystem(system)).run(tree, "tea")
-    error: Any = (await asyncio.gather(answer, return_exceptions=True))[0]
-    assert type(error) is BranchesFailed
-    assert [type(each) for each in error.exceptions] == [Timeout, ValueError]
+    [group] = await asyncio.gather(answer, return_exceptions=True)
+    assert type(group) is BranchesFailed
+    assert [type(error) for error in group.exceptions] == [Timeout, ValueError]
 
 
 @pytest.mark.parametrize(

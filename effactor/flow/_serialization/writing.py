@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from effactor._quoting import quoted
 from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
 from effactor.flow._nodes import AgentStep, BadFlow, FlatMapStep
-from effactor.flow._serialization.documents import is_json_data, is_mapping
+from effactor.flow._serialization.documents import is_json_data, is_list, is_mapping
 from effactor.flow._serialization.names import Names, Registry, qualified_name, registry_of
 from effactor.flow._serialization.schedule_texts import write_schedule
 from effactor.flow._step_table import STEP_NAMES
@@ -103,7 +103,7 @@ class _FlowWriter:
         if isinstance(node, FlatMapStep) and is_flow(node.next):
             data = self._data_of(node.next)
             # A single step that follows another one means `flat_map` without saying so.
-            return {"flat_map": data} if isinstance(data, list) else data
+            return {"flat_map": data} if is_list(data) else data
         name = STEP_NAMES.get(type(node))
         if name is None:
             self._problems.append(f"{place}: {type(node).__name__} cannot be written")
