@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.ray import RayHosts
     from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
-    from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
-    from effactor_interpreters.runtime.stream_sources import Channel
+    from effactor_interpreters.runtime.asking.stream_sources import Channel
+    from effactor_interpreters.runtime.state.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+    from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
     from effactor_interpreters.simulation.exploration.replay import replay
     from effactor_interpreters.simulation.scenario.run import Run, simulate
@@ -76,8 +76,8 @@ __all__ = [
 # These names load their module at their first use, so that the import is quick.
 _HOMES = {
     "ActorSystem": "effactor_interpreters.runtime.system.actor_system",
-    "Channel": "effactor_interpreters.runtime.stream_sources",
-    "DeadLetter": "effactor_interpreters.runtime.messages.dead_letters",
+    "Channel": "effactor_interpreters.runtime.asking.stream_sources",
+    "DeadLetter": "effactor_interpreters.runtime.state.dead_letters",
     "Durable": "effactor_interpreters.durable.interpreter",
     "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults._budget",
@@ -92,7 +92,7 @@ _HOMES = {
     "Request": "effactor_interpreters.fibers.stepping",
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunStatus": "effactor_interpreters.durable.engine",
-    "SQLiteRegistryStore": "effactor_interpreters.runtime.virtual.sqlite",
+    "SQLiteRegistryStore": "effactor_interpreters.runtime.virtual.sqlite_store",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.stepping",
     "Trace": "effactor.traces._trace",

@@ -304,9 +304,9 @@ class Actor(Generic[M_contra]):
         Raises:
             RuntimeError: If the instance was started before, or no event loop is running.
         """
-        from effactor_interpreters.runtime.system.actor_system import ActorSystem
+        from effactor_interpreters.runtime.system.private import start
 
-        return ActorSystem._start_alone(self, name, **options)  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+        return start(self, name, props("start", options))
 
     @overload
     def ask(

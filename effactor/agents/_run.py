@@ -21,20 +21,20 @@ from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.asking.ask import join
-from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.termination import stop_cell
-from effactor_interpreters.runtime.messages.replies import START_OF, Wait, outcome
-from effactor_interpreters.runtime.scheduling.states import stopped_error
-from effactor_interpreters.runtime.streamed_replies.consumer import (
+from effactor_interpreters.runtime.asking.reply_consumers import (
     Iterated,
     Loop,
     ask_stream,
     on_its_thread,
 )
-from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.state.cell_extras import stopped_error
+from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome
+from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 _END: Any = object()
 
@@ -219,7 +219,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             what = f"timeout of run {self.run_id}"
             self._timer = system.world.call_later(self._timeout, self._time_out, what)
         left = system.cells.get(f"/{self.run_id}")
-        if left is not None and left.cold_state.ephemeral:
+        if left is not None and left.extras.ephemeral:
             # The agent of a run whose reader has left its loop: it is being stopped.
             self._predecessor = self._wait()
             when_stopped(left, self._predecessor)
@@ -227,7 +227,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             if self._aborted or self._late:
                 raise stopped_error(left, self._task)
         cell = self._cell = create(system, None, self._agent, self.run_id)
-        cell.cold_state.ephemeral = True  # one that fails is not started anew
+        cell.extras.ephemeral = True  # one that fails is not started anew
         if cell.starting:
             await start_cell(cell)
         return ask_stream(cell, self._task, inf, self._ahead, None, follows=self._is_followed)

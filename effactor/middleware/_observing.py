@@ -21,7 +21,7 @@ from effactor.actors._envelope import Middleware, MiddlewareContext, Next
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.traces._record import brief
-from effactor_interpreters.runtime.messages.outcomes import is_declared
+from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 
 
 class _LogEntry(NamedTuple):

@@ -55,7 +55,7 @@ from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
 from effactor_interpreters.fibers.spans import CurrentSpan
-from effactor_interpreters.runtime.messages.dead_letters import UNDECODABLE
+from effactor_interpreters.runtime.state.dead_letters import UNDECODABLE
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:

@@ -18,8 +18,8 @@ from typing_extensions import override
 from effactor.stream_agents._stores import ChangelogWrite, Draft, Outdated, TableStore
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
-from effactor_interpreters.runtime.messages.dead_letters import LATE
-from effactor_interpreters.runtime.system.system import MANY_TOLD
+from effactor_interpreters.runtime.state.dead_letters import LATE
+from effactor_interpreters.runtime.state.system import MANY_TOLD
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.fibers.spans import CurrentSpan
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 class EventAttempt:

@@ -24,7 +24,7 @@ from effactor._quoting import error_text, quoted
 from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
 from effactor.topics._topic import Key, Topic
-from effactor_interpreters.runtime.messages.dead_letters import FAILED
+from effactor_interpreters.runtime.state.dead_letters import FAILED
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.stream_agents._topics import AppTopic
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 Destination: TypeAlias = tuple[Topic[Any], Key | None, int | None]

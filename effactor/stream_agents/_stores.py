@@ -38,7 +38,7 @@ from effactor._quoting import class_of, quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.topics._codecs import Encoded
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._consumer import EventConsumer
     from effactor.stream_agents._handling import Changes
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 NONE: Final[Any] = object()
 """Stands for the value of a key that has none."""

@@ -36,7 +36,7 @@ from effactor.topics._topic import Key, topic
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 V = TypeVar("V")
 W = TypeVar("W")

@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from effactor.streams._windows import Windows
     from effactor.topics._broker import Group
     from effactor.topics._topic import Key
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 _NEVER: Final = datetime.min.replace(tzinfo=UTC)
 _RECENT: Final = range(2010, 2040)

@@ -33,7 +33,7 @@ from effactor.actors import Envelope, Priority
 from effactor.actors._behavior import reads_envelopes
 from effactor.errors import AskTimeout
 from effactor.programs import schedule_once, stash, unstash_all
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 
 @dataclass(frozen=True)

@@ -264,7 +264,7 @@ class Node(Actor[Get | Lead | Elect], reentrant=True):
         self.rival = rival
         self.needed = needed
         self.voted = ""
-        self.leads = False
+        self.own_router = False
 
     @handler
     def get(self, message: Get) -> int:
@@ -286,7 +286,7 @@ class Node(Actor[Get | Lead | Elect], reentrant=True):
         for path in [path for path in ("/a", "/b", "/c", "/d") if path != me]:
             vote = free_ask(ActorRef[Elect].at(path), Elect(me), timeout=1.0)
             votes += yield from vote.lash(lambda _: pure(0))
-        self.leads = votes >= self.needed
+        self.own_router = votes >= self.needed
 
 
 def electing(needed: int) -> Callable[[Simulation], None]:
@@ -299,7 +299,7 @@ def electing(needed: int) -> Callable[[Simulation], None]:
         candidates = [ActorRef[Lead].at("/a"), ActorRef[Lead].at("/c")]
         sim.run_all([free_tell(each, Lead()) for each in candidates])
         sim.settle()
-        assert not all(sim.actor(each).leads for each in candidates), "two lead"
+        assert not all(sim.actor(each).own_router for each in candidates), "two lead"
 
     return scenario
 

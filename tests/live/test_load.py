@@ -13,7 +13,7 @@ import pytest
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
 from effactor.actors._mailbox_order import FifoInbox
 from effactor.errors import MailboxFull
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 MANY = 200
 

@@ -13,7 +13,7 @@ from worlds import FakeClockLoop, World
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, handler, pool
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.events import DeadLettered
-from effactor_interpreters.runtime.actors.router import PATIENCE
+from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 
 SETTINGS: dict[str, dict[str, Any]] = {
     "plain": {},
@@ -281,7 +281,7 @@ def test_a_restart_lets_an_ask_come_back_through_bounded_mailboxes() -> None:
             await ring[2].tell("be busy")
             await asyncio.sleep(0.01)
             failed.set()
-            async with asyncio.timeout(PATIENCE / 2):
+            async with asyncio.timeout(HANDLERS_TIMEOUT / 2):
                 await waits
 
     ring: list[ActorRef[str]] = []

@@ -1251,7 +1251,7 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
             naps = [begin(ref.ask(Nap(0.05))) for _ in range(300)]
             await asyncio.sleep(0.01)
             cell: Any = system_of(system).cells["/hub"]
-            routees = cell.leads.routees = Routees(cell.leads.routees)
+            routees = cell.own_router.routees = Routees(cell.own_router.routees)
             await system.shutdown("after_current")
             await asyncio.gather(*naps)
         return routees.looks

@@ -50,7 +50,7 @@ from effactor.events import (
 )
 from effactor.interpreters import Simulation, explore, simulate
 from effactor.programs import free_ask_stream, schedule_once, stash, unstash_all
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

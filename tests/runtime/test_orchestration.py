@@ -164,13 +164,13 @@ def test_its_failure_is_raised_as_it_is_and_it_is_not_restarted_first_w18(world:
 
 def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
     async def body(self: Boss) -> Any:
-        cold_state = the_cell(self).cold_state
-        joiners = list(cold_state.joiners)
+        extras = the_cell(self).extras
+        joiners = list(extras.joiners)
         for n in range(20):
             with pytest.raises(ValueError, match="boom"):
                 await self.context.ask(Worker, fail(n))
-        assert list(cold_state.joiners) == joiners
-        return cold_state.restarts or cold_state.restarts_of_children
+        assert list(extras.joiners) == joiners
+        return extras.restarts or extras.restarts_of_children
 
     assert run(world, body) is None
     assert "restarted" not in log

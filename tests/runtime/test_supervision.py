@@ -267,7 +267,7 @@ def test_w18_a_failing_ephemeral_child_is_not_restarted_first_and_leaves_nothing
         for _ in range(3):
             assert await boss.ask(Sleep(0))
         assert len(system_of(system).cells) == 1
-        assert system_of(system).cells["/boss"].cold_state.restarts_of_children is None
+        assert system_of(system).cells["/boss"].extras.restarts_of_children is None
         assert not await boss.ask(Children())
 
     run(world, body)

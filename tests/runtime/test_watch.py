@@ -289,10 +289,10 @@ def test_a_watcher_that_has_stopped_is_forgotten(world: World) -> None:
         watcher = await system.spawn(Watcher, "w")
         mortal: Any = await system.spawn(Mortal, "m")
         await watcher.ask(Job("watch", mortal))
-        assert len(mortal._binding.cold_state.watchers) == 1
+        assert len(mortal._binding.extras.watchers) == 1
         await watcher.stop()
         await watcher.join()
-        assert not mortal._binding.cold_state.watchers
+        assert not mortal._binding.extras.watchers
         await mortal.stop()
         await mortal.join()
         await asyncio.sleep(1)
@@ -498,7 +498,7 @@ async def test_joins_that_were_given_up_are_not_kept(system: ActorSystem) -> Non
     for _ in range(100):
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(mortal.join(), 0.1)
-    kept = len(mortal._binding.cold_state.joiners)
+    kept = len(mortal._binding.extras.joiners)
     await mortal.stop()
     await stays
     assert kept < 20

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
 from effactor_interpreters.storage import database as database_module
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.sqlite_files import FileConnection

@@ -25,7 +25,7 @@ from typing_extensions import override
 from effactor import ActorSystem
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.values import Values, is_same_digest, shown
 

@@ -12,7 +12,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.runtime.virtual.sqlite import SQLiteRegistryStore
+from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres import Postgres
 from effactor_interpreters.storage.store import StoredReply

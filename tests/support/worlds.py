@@ -27,8 +27,8 @@ from effactor import ActorRef, ActorSystem
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor.interpreters import simulate
 from effactor_interpreters.runtime.actors import spawning
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.system.system import System
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -16,11 +16,11 @@ from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import HANDLING, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
 from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.actors.activation import Activation, Activations, activations_of
 from effactor_interpreters.runtime.actors.actor_cell import ActorCell
 from effactor_interpreters.runtime.actors.spawning import create
-from effactor_interpreters.runtime.scheduling.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, public_of, system_of
-from effactor_interpreters.runtime.virtual.activation import Activation, Activations, activations_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from effactor.compat.autogen._ids import AgentId
     from effactor.compat.autogen._instances import AgentInstances
     from effactor.compat.autogen._observer import Observer
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 class Wake:

@@ -35,8 +35,8 @@ from effactor.compat.autogen._ids import (
 from effactor.compat.autogen._instances import AgentInstances
 from effactor.compat.autogen._observer import MessageSerializer, Observer
 from effactor.errors import ActorStopped, AskCancelled
-from effactor_interpreters.runtime.messages.dead_letters import CLOSED
-from effactor_interpreters.runtime.system.system import MANY_TOLD
+from effactor_interpreters.runtime.state.dead_letters import CLOSED
+from effactor_interpreters.runtime.state.system import MANY_TOLD
 
 if TYPE_CHECKING:
     from opentelemetry import trace as otel_trace

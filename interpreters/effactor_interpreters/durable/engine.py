@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]

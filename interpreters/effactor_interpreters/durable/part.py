@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final, final
 from typing_extensions import override
 
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.runtime.middleware.stores import Stores, stores_of
-from effactor_interpreters.runtime.parts import Part, Reading
-from effactor_interpreters.runtime.system.system import System
+from effactor_interpreters.runtime.persistence.stores import Stores, stores_of
+from effactor_interpreters.runtime.state.parts import Part, Reading
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.store import Store
 
 if TYPE_CHECKING:

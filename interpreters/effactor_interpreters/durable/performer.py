@@ -34,8 +34,8 @@ from effactor.programs._structure import is_program
 from effactor_interpreters.durable.restarts import causes_of
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.fibers.context_propagation import using
+from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.virtual.activation import activations_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
     from effactor_interpreters.fibers.context_propagation import Carrier
     from effactor_interpreters.fibers.stepping import Request
-    from effactor_interpreters.runtime.world import Timer
+    from effactor_interpreters.runtime.state.world import Timer
     from effactor_interpreters.storage.values import Values
 
 _INSTEAD: Final = (

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from effactor.errors import Timeout
     from effactor.programs._program import AnyProgram
-    from effactor_interpreters.runtime.world import Timer
+    from effactor_interpreters.runtime.state.world import Timer
 
 
 class DurableBranch(Protocol):

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, fina
 from typing_extensions import override
 
 from effactor_interpreters.hosts.pickling import Copier
-from effactor_interpreters.runtime.messages.replies import Wait, settle
+from effactor_interpreters.runtime.state.replies import Wait, settle
 
 if TYPE_CHECKING:
     import asyncio
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.hosts.engine_interface import Pipe
-    from effactor_interpreters.runtime.scheduling.turn import Waiter
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.turns.turn import Waiter
 
 Outcome: TypeAlias = Literal["value", "raised", "refused", "lost"]
 """A reply; an error of the handler; an error that is not the actor's fault; the end of the pipe."""

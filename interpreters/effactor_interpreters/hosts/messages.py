@@ -19,19 +19,19 @@ from effactor.errors import AskLost
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import Answer, CallLink, Outcome, PendingCall
 from effactor_interpreters.remote.cells import RemoteCell
-from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.finding import missing
-from effactor_interpreters.runtime.context.context import Tick
-from effactor_interpreters.runtime.lifecycle import termination
+from effactor_interpreters.runtime.asking.streamed_reply import produce
+from effactor_interpreters.runtime.lifecycle import stopping
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.termination import stop_cell
-from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
-from effactor_interpreters.runtime.messages import replies
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, Question, item_of
-from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.scheduling.runs import acting
-from effactor_interpreters.runtime.scheduling.states import ColdState
-from effactor_interpreters.runtime.streamed_replies.stream import produce
+from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.state import replies
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.cell_extras import CellExtras
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, item_of
+from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.stash import limit_wait
+from effactor_interpreters.runtime.state.system_messages import StopRequest
+from effactor_interpreters.runtime.system.context import Tick
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -295,16 +295,16 @@ class CellProxy(RemoteCell):
 
     @property
     @override
-    def cold_state(self) -> ColdState:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
+    def extras(self) -> CellExtras:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
         """Who waits for the actor's end; from its first use on, the other end reports that."""
-        if self.cold_state_made is None:
-            self.cold_state_made: ColdState | None = ColdState()
+        if self.extras_if_made is None:
+            self.extras_if_made: CellExtras | None = CellExtras()
             self.system.loop.call_soon(
                 self._link.call, PendingCall(self._ended), "join", self._target
             )
-        return self.cold_state_made
+        return self.extras_if_made
 
     def _ended(self, outcome: Outcome, reason: Any) -> None:
-        termination.close(self, reason if outcome == "value" else "was lost with its host")
+        stopping.close(self, reason if outcome == "value" else "was lost with its host")
         self.halt()
-        termination.tell_of_end(self)
+        stopping.notify_of_end(self)

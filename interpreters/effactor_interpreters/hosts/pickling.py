@@ -20,7 +20,7 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._virtual import Address
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.runtime.streamed_replies.stream import END
+from effactor_interpreters.runtime.asking.streamed_reply import END
 
 if TYPE_CHECKING:
     from effactor_interpreters.hosts.calls import CallLink

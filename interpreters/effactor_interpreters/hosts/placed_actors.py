@@ -29,11 +29,11 @@ from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.hosts.calls import keep
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
 from effactor_interpreters.runtime.actors.finding import receiver
-from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.messages.system_messages import Failure
-from effactor_interpreters.runtime.scheduling.states import instance_of
+from effactor_interpreters.runtime.state.cell_extras import instance_of
+from effactor_interpreters.runtime.state.system_messages import Failure
 from effactor_interpreters.runtime.topics.part import Topics, topics_of
 
 if TYPE_CHECKING:
@@ -43,8 +43,8 @@ if TYPE_CHECKING:
     from effactor.actors._supervision import StopPolicy
     from effactor_interpreters.hosts.calls import Answer, Outcome
     from effactor_interpreters.hosts.engine_interface import Hosts
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
 
 _APART: Final = 1_000_000
 """The distance between the first incarnations, and the first task ids, of two hosts."""
@@ -314,7 +314,7 @@ class ActorProxy(Actor[Any]):
         if self._has_started and cell.is_alive:
             if is_lost:
                 cell.system.log.error("the host of %s has ended", cell.full_path)
-                cell.cold_state.instance_over = True
+                cell.extras.instance_over = True
                 self._leave()
             cell.fail_soon(Failure(error, None, instance_of(cell)))
 

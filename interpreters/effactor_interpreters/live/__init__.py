@@ -2,5 +2,5 @@
 
 Belongs here: time, timers, randomness and delivery on asyncio; the end of the event loop.
 Does not belong here: how actors behave, and `ActorSystem` (they are in `runtime`); `shutdown` on
-request (that is in `runtime.shutdown`).
+request (that is in `runtime.lifecycle`).
 """

@@ -21,8 +21,8 @@ from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.remote.encoding import RequestHeader, write, write_options
 from effactor_interpreters.remote.hosted import HostedActors
 from effactor_interpreters.remote.pending_requests import PendingRequests, RemoteRequest
-from effactor_interpreters.runtime.messages.replies import handler_failed, when_settled
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.replies import handler_failed, when_settled
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
     from effactor_interpreters.remote.encoding import RequestKind
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.system import System
 
 MAX_UNSENT: Final = 10_000
 """How many messages may wait here while the connection to the server is lost."""

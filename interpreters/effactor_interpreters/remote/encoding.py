@@ -18,7 +18,7 @@ from effactor.topics._json.errors import new_error
 from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 RequestKind = Literal["ask", "tell", "tell_nowait", "lookup"]
 

@@ -10,15 +10,15 @@ from effactor.errors import ActorStopped, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Encoded
 from effactor_interpreters.brokers.redis.client import decode
 from effactor_interpreters.remote.encoding import RequestHeader, codec_of, write_error, write_reply
+from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import missing
-from effactor_interpreters.runtime.lifecycle.instance import host_of
+from effactor_interpreters.runtime.lifecycle.instance import activation_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
-from effactor_interpreters.runtime.lifecycle.termination import stop_cell
-from effactor_interpreters.runtime.mailbox.open_mailbox import limit_wait
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.stash import limit_wait
 from effactor_interpreters.runtime.topics.part import topics_of
-from effactor_interpreters.runtime.virtual.activation import activations_of
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
 
 
 _HOW_TO_DECLARE = (
@@ -204,7 +204,7 @@ def _hand_back(system: System | None, path: str, reply: RemoteReply) -> bool:
         reply.finish("moved")
         return True
     cell = system.cells.get(path)
-    host = None if cell is None else host_of(cell)
+    host = None if cell is None else activation_of(cell)
     if cell is not None and host is not None and (system.closing or not host.is_owner()):
         # Stop it now, and not when the shutdown reaches it: a handler may wait for the sender.
         call_when_stopped(cell, lambda _: reply.finish("moved"))

@@ -38,15 +38,15 @@ from effactor_interpreters.brokers.redis.client import decode, encode
 from effactor_interpreters.remote.actors import MAX_UNSENT, NO_STREAM, RemoteActors
 from effactor_interpreters.remote.encoding import codec_of, write_options
 from effactor_interpreters.remote.pending_requests import RemoteRequest
-from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
-from effactor_interpreters.runtime.messages.dead_letters import Refusal, refuse
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.messages.outcomes import is_declared
-from effactor_interpreters.runtime.messages.replies import ROOM_OF, handler_failed, settle
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
-from effactor_interpreters.runtime.scheduling.states import stopped_error
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.cell_extras import stopped_error
+from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.handler_outcomes import is_declared
+from effactor_interpreters.runtime.state.replies import ROOM_OF, handler_failed, settle
 from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
 from effactor_interpreters.runtime.topics.part import topics_of
 

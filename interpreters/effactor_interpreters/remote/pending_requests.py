@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor.errors import ActorStopped, AskLost, Failed
 from effactor_interpreters.brokers.redis.client import encode
 from effactor_interpreters.remote.encoding import read_error, read_reply
-from effactor_interpreters.runtime.messages.replies import handler_failed
-from effactor_interpreters.runtime.middleware.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.replies import handler_failed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor.topics._codecs import Codec
     from effactor_interpreters.brokers.redis.session import Session
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 
 def _now() -> float:

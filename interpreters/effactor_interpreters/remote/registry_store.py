@@ -30,14 +30,14 @@ from effactor_interpreters.brokers.redis.broker import RedisBroker
 from effactor_interpreters.brokers.redis.client import pairs
 from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.remote.cells import RemoteCell
-from effactor_interpreters.runtime.lifecycle.termination import stop_cell
-from effactor_interpreters.runtime.messages.replies import handler_failed
+from effactor_interpreters.runtime.actors.activation import Activation, activations_of, forward
+from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.state.replies import handler_failed
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.part import topics_of
-from effactor_interpreters.runtime.virtual.activation import Activation, activations_of, forward
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 _CLAIMS_PER_CALL: Final = 1000
 """How many claims are made again in one call, during which the server does nothing else."""
@@ -186,7 +186,7 @@ class RedisRegistryStore(RegistryStore):
             del self._held_keys[key]
             cell = self._system.cells.get(_path(key))
             if cell is not None:
-                if cell.cold_state.in_last_hooks:
+                if cell.extras.in_last_hooks:
                     cell.cancel()  # a stop would let `on_stopped` finish
                 stop_cell(cell, "now")
 

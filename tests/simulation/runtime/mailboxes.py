@@ -26,7 +26,7 @@ class Counting(Worker):
         front = life.actor._cell.front
         heap = getattr(getattr(front.queue, "inbox", None), "_heap", [])
         more = [item for _, _, item in heap if item.priority > entry.priority]
-        if more and front.configuration_made.props.mailbox.overflow == "block":
+        if more and front.settings.props.mailbox.overflow == "block":
             more = []  # those that waited for room have just come in
         demand(not more, "the most urgent message comes first", entry, more)
         waited = system_of(self.play.system).loop.time() - entry.sent
@@ -36,7 +36,7 @@ class Counting(Worker):
 
 def _within_bounds(play: Play) -> bool:
     for queue in play.queues:
-        mailbox = queue.cell.configuration_made.props.mailbox
+        mailbox = queue.cell.settings.props.mailbox
         capacity = None if mailbox is None else mailbox.capacity
         play.seen["a blocked sender"] += len(queue.blocked)
         held = 0 if queue.inbox is None else len(queue.inbox)

@@ -17,8 +17,8 @@ from simulation.runtime.workers import Worker
 
 from effactor import ActorRef, Do, SendOptions, free_sleep, free_stop, gather, program
 from effactor.errors import ActorStopped, EffactorError, NameTaken
-from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.parts import Part
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

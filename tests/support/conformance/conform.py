@@ -21,7 +21,7 @@ from effactor._quoting import quoted
 from effactor.errors import EffactorError
 from effactor.interpreters import Run
 from effactor.traces._canonical import canonical
-from effactor_interpreters.runtime.messages.system_messages import START, StopRequest, SystemMessage
+from effactor_interpreters.runtime.state.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices
 from effactor_interpreters.simulation.events.events import Beginning, Firing, MessageArrival, Return

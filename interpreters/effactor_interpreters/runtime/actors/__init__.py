@@ -1,7 +1,7 @@
-"""Cells: what the runtime keeps for each actor, namely its instance, mailbox and state.
+"""Actors: the methods of a ref, the kinds of cells, and how actors are spawned, found and watched.
 
-Belongs here: the kinds of cells: plain ones, those with settings, and several that handle the
-messages of one actor (routers and pools).
-Does not belong here: starting, restarting and stopping an actor (that is in `lifecycle`); the
-mailbox of a cell with settings (that is in `mailbox`); `self.context` (that is in `context`).
+Begin with `actor_cell.py`. A cell is plain, or configured, or one of several that handle the
+messages of one actor (routers and pools). Ephemeral and virtual actors are spawned here, too.
+Does not belong here: restarting and stopping (that is in `lifecycle`); `self.context` (that is in
+`system`).
 """

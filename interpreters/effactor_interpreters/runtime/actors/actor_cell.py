@@ -32,36 +32,41 @@ from effactor.programs._operation import check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
 from effactor_interpreters.fibers.synchronous import answer_of
-from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.asking.ask import (
     Pending,
     ask_nowait,
     awaiting,
-    go_on,
     join,
+    pending_reply,
     send_ask,
     tell_in_envelope,
     time_to_wait,
 )
 from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
-from effactor_interpreters.runtime.dispatch.driver import UNFINISHED
-from effactor_interpreters.runtime.dispatch.suspension import goes_on
-from effactor_interpreters.runtime.dispatch.task_fallback import process_in_task
-from effactor_interpreters.runtime.lifecycle.termination import close, stop_cell, stop_idle, stopped
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope, envelope_of
-from effactor_interpreters.runtime.messages.outcomes import GENERATOR, WORK
-from effactor_interpreters.runtime.messages.replies import EndCallback, ProgramWait, Wait, wait_for
-from effactor_interpreters.runtime.middleware.pipeline import timed_program
-from effactor_interpreters.runtime.scheduling.current_task import coroutine, current_tasks, known_as
-from effactor_interpreters.runtime.scheduling.loop_checks import check_here
-from effactor_interpreters.runtime.scheduling.runs import acting
-from effactor_interpreters.runtime.scheduling.states import NO_MESSAGE, STASHED
-from effactor_interpreters.runtime.scheduling.turn import IDLE, STOPPED
-from effactor_interpreters.runtime.streamed_replies.consumer import ask_stream
-from effactor_interpreters.runtime.system.system import MANY_TOLD, System
+from effactor_interpreters.runtime.asking.reply_consumers import ask_stream
+from effactor_interpreters.runtime.handling.driver import UNFINISHED
+from effactor_interpreters.runtime.handling.middleware import timed_program
+from effactor_interpreters.runtime.handling.task_fallback import process_in_task
+from effactor_interpreters.runtime.lifecycle.canceled_handlers import start_grace_period
+from effactor_interpreters.runtime.lifecycle.stopping import close, stop_cell, stop_idle, stopped
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.cell_extras import NO_MESSAGE, STASHED
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
+from effactor_interpreters.runtime.state.handler_outcomes import GENERATOR, WORK
+from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
+from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.system import MANY_TOLD, System
+from effactor_interpreters.runtime.turns.current_task import (
+    Steps,
+    coroutine,
+    current_tasks,
+    known_as,
+)
+from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator
+    from collections.abc import Awaitable, Callable
 
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
@@ -124,7 +129,7 @@ class ActorCell(Cell):
             answer = self.take_turn((self, None, message), None)
             if type(answer) not in UNFINISHED:
                 return answer
-            answer = Pending(go_on(self, message, None, answer))
+            answer = Pending(pending_reply(self, message, None, answer))
         else:
             timeout = time_to_wait(system, "ask", timeout, options)
             answer = send_ask(self, message, None, timeout, options)
@@ -187,12 +192,12 @@ class ActorCell(Cell):
 
     @override
     def outlives_cancel(self) -> None:
-        goes_on(self)
+        start_grace_period(self)
 
     @override
     def crashed(self, error: BaseException) -> None:
         """Stop at once: KeyboardInterrupt and its like are for the whole process."""
-        for _slot, driver in () if self.leads is None else self.leads.cut_off():
+        for _slot, driver in () if self.own_router is None else self.own_router.cut_off():
             driver.close()
         for child in list(self.children.values()):
             child.crashed(error)
@@ -205,7 +210,7 @@ class ActorCell(Cell):
     @coroutine
     def finish(
         self, work: Any, message: Any = NO_MESSAGE, time_limit: float | None = None
-    ) -> Generator[Any, Any, Any]:
+    ) -> Steps[Any]:
         """Finish a program or coroutine that a handler or hook returned, in the driver.
 
         Without a *message* it is a hook's. The program's asks inherit the *time_limit*. The result
@@ -230,7 +235,7 @@ class ActorCell(Cell):
     @coroutine
     def run_program(
         self, program: Program[Any, Any, Any], time_limit: float | None = None
-    ) -> Generator[Any, Any, Any]:
+    ) -> Steps[Any]:
         """Run a program as this actor, in the driver or a coroutine that it runs."""
         fiber = self.system.new_fiber(self.system.table, self)
         if time_limit is not None:
@@ -263,18 +268,18 @@ class ActorCell(Cell):
         if front.state == STOPPED:
             callback.set_result(None)
         else:
-            front.cold_state.joiners[callback] = None
+            front.extras.joiners[callback] = None
 
     def remove_done_callback(self, function: Callable[[Any], object]) -> int:
         """Take back the callbacks of this function, and return how many that were."""
-        cold_state = self.front.cold_state
-        before = cold_state.joiners
-        cold_state.joiners = {
+        extras = self.front.extras
+        before = extras.joiners
+        extras.joiners = {
             each: None
             for each in before
             if type(each) is not EndCallback or each.function != function
         }
-        return len(before) - len(cold_state.joiners)
+        return len(before) - len(extras.joiners)
 
     async def stop(self, mode: HowToStop) -> None:
         """Ask the actor to stop."""

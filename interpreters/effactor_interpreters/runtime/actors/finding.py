@@ -14,15 +14,15 @@ from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, HandlerFailed
 from effactor.programs._operation import check_stop_mode
 from effactor_interpreters.fibers.outcomes import OperationFailed
-from effactor_interpreters.runtime.messages.dead_letters import NOBODY
-from effactor_interpreters.runtime.messages.outcomes import is_declared
-from effactor_interpreters.runtime.scheduling.current_task import known_as
-from effactor_interpreters.runtime.streamed_replies.consumer import ReplyStream
+from effactor_interpreters.runtime.asking.reply_consumers import ReplyStream
+from effactor_interpreters.runtime.state.dead_letters import NOBODY
+from effactor_interpreters.runtime.state.handler_outcomes import is_declared
+from effactor_interpreters.runtime.turns.current_task import known_as
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 _FEW: Final = 20
 

@@ -9,23 +9,23 @@ from typing import TYPE_CHECKING, Any, cast, final
 from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
-from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of, stop_by_policy
-from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.replies import START_OF, Callback, Wait, wait_for
-from effactor_interpreters.runtime.messages.system_messages import START
-from effactor_interpreters.runtime.scheduling.current_task import coroutine
+from effactor_interpreters.runtime.state.envelope import Question
+from effactor_interpreters.runtime.state.replies import START_OF, Callback, Wait, wait_for
+from effactor_interpreters.runtime.state.system_messages import START
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable
     from contextvars import Context
 
     from effactor.actors._actor import Actor
     from effactor.actors._behavior import Behavior
     from effactor.actors._pool import Pool
-    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 
 @final
@@ -76,7 +76,7 @@ class PoolRouter(Router):
 
     @override
     @coroutine
-    def begin(self) -> Generator[Any, Any, None]:
+    def begin(self) -> Steps[None]:
         """Start the workers."""
         system = self.front.system
         for number in range(1, self._pool.size + 1):
@@ -102,7 +102,7 @@ class PoolRouter(Router):
     def _look_at(self, worker: Worker) -> None:
         """Check the workers' class, and apply its stop policy to the pool as a whole."""
         self._workers = worker.behavior
-        configuration = self.front.configuration_made
+        configuration = self.front.settings
         kind = type(worker.actor)
         declared = kind.__effactor_props__
         if declared.concurrency not in {None, 1}:
@@ -133,7 +133,7 @@ class PoolRouter(Router):
 
     @override
     @coroutine
-    def end(self, mode: str, reason: str) -> Generator[Any, Any, None]:
+    def end(self, mode: str, reason: str) -> Steps[None]:
         """Let the handlers end; `now` cancels them when the workers are stopped as children."""
         if mode != "now":
             yield from super().end(mode, reason)

@@ -22,25 +22,25 @@ from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
 from effactor_interpreters.runtime.asking.ask import join
-from effactor_interpreters.runtime.dispatch.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.instance import new_instance
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.lifecycle.termination import close, stopped
-from effactor_interpreters.runtime.mailbox.message_queue import inbox_at_server
-from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.replies import START_OF, new_reply, outcome
-from effactor_interpreters.runtime.messages.system_messages import START, unwanted
-from effactor_interpreters.runtime.scheduling.configuration import Configuration
-from effactor_interpreters.runtime.scheduling.states import why_stopped
-from effactor_interpreters.runtime.scheduling.turn import STOPPED
+from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
+from effactor_interpreters.runtime.state.cell_extras import why_stopped
+from effactor_interpreters.runtime.state.configuration import Configuration
+from effactor_interpreters.runtime.state.envelope import Question
+from effactor_interpreters.runtime.state.mailbox import inbox_at_server
+from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
+from effactor_interpreters.runtime.state.system_messages import START, unwanted
+from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
 
 M = TypeVar("M")
 
@@ -105,7 +105,7 @@ def create(
         raise NameTaken(f"/{system.name}{prefix}/{name}")
 
     if pool is not None or how is not DEFAULT or _has_options(factory):
-        wanted = how if pool is None else pool.front.configuration_made.props
+        wanted = how if pool is None else pool.front.settings.props
         proxy_factory = dispatchers_of(system).placed(system, factory, wanted, check)
         if proxy_factory is not None:
             factory = proxy_factory
@@ -131,7 +131,7 @@ def create(
         cell = _configured(ConfiguredCell(system, actor, parent, path), how, factory)
     system.cells[path] = cell
     if parent is not None:
-        parent.cold_state.add_child(cell.ref.name, cell)
+        parent.extras.add_child(cell.ref.name, cell)
     try:
         for part in system.parts.configuring:
             part.configure(cell)
@@ -141,12 +141,12 @@ def create(
         raise
 
     if factory is not kind:
-        cell.cold_state.factory = factory
+        cell.extras.factory = factory
     connects = how.mailbox is not None and inbox_at_server(cell) is not None
     if behavior.has_started or how.middlewares or type(factory) is Pool or connects:
-        cell.cold_state.starting = True
+        cell.extras.starting = True
     elif not cell.is_plain or system.observed:
-        cell.ready_for_mail()
+        cell.mark_started()
     return cell
 
 
@@ -165,8 +165,8 @@ def _generated_name(system: System, parent: Cell | None, kind: type[Any], factor
         name = f"{getattr(worker, '__name__', 'Worker').strip('<>')}Pool"
     if parent is None:
         return system.number(name)
-    parent.cold_state.spawned += 1
-    return f"{name}#{parent.cold_state.spawned}"
+    parent.extras.spawned += 1
+    return f"{name}#{parent.extras.spawned}"
 
 
 def _has_options(factory: Any) -> bool:
@@ -224,7 +224,7 @@ def revive(cell: Cell) -> Cell:
     Its ref means the new cell from now on. That one's `on_started` has yet to run, if it has one.
     """
     configuration = cell.configuration
-    factory = cell.cold_state.factory or type(cell.actor)
+    factory = cell.extras.factory or type(cell.actor)
     props = DEFAULT if configuration is None else configuration.props
     ref = cell.ref
     made = create(cell.system, cell.parent, factory, ref.name, props)

@@ -12,20 +12,21 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor.actors._message import Terminated
 from effactor.programs._spawn_stop_join import Unwatch, Watch
 from effactor_interpreters.runtime.actors.finding import known_cell, nobody
-from effactor_interpreters.runtime.lifecycle.termination import forget_watch, send_notice
-from effactor_interpreters.runtime.messages.system_messages import DeathNotice
-from effactor_interpreters.runtime.scheduling.runs import actor_of
-from effactor_interpreters.runtime.scheduling.turn import STOPPED
+from effactor_interpreters.runtime.lifecycle.stopping import forget_watch, send_notice
+from effactor_interpreters.runtime.state.runs import actor_of
+from effactor_interpreters.runtime.state.system_messages import DeathNotice
+from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
-def tell_watcher(cell: Cell, notice: DeathNotice) -> Generator[Any, Any, None]:
+def tell_watcher(cell: Cell, notice: DeathNotice) -> Steps[None]:
     """Tell a watcher that an actor has stopped, if it still wants to know."""
     if notice.is_wanted:
         forget_watch(notice)
@@ -50,10 +51,10 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
     if not cell.is_alive:
         return  # nothing reaches it any more
     notice = DeathNotice(cell, ref, watched)
-    if cell.cold_state.watching.setdefault(notice.key, notice) is not notice:
+    if cell.extras.watching.setdefault(notice.key, notice) is not notice:
         return
     if ref != notice.key:
-        cell.cold_state.watched_as.setdefault(ref, []).append(notice)
+        cell.extras.watched_as.setdefault(ref, []).append(notice)
     if watched is None:
         notice.reason = nobody(cell.system, ref, None).reason
         cell.system.world.deliver(cell, notice)
@@ -61,16 +62,16 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
         cell.system.world.found_closed(watched)
         send_notice(notice, watched)
     else:
-        watched.cold_state.watchers[cell] = notice
+        watched.extras.watchers[cell] = notice
 
 
 def unwatch(cell: Cell, ref: ActorRef[Any]) -> None:
     """Let an actor watch another no more, and drop a `Terminated` that is under way."""
-    watching, watched = cell.cold_state.watching, known_cell(cell.system, ref)
+    watching, watched = cell.extras.watching, known_cell(cell.system, ref)
     notice = watching.get(ref if watched is None else watched.ref)
     if notice is None:
         # A ref made from a path names another actor, or none, once this one has stopped.
-        by_path = cell.cold_state.watched_as.get(ref)
+        by_path = cell.extras.watched_as.get(ref)
         notice = watching.get(ref) or (by_path[0] if by_path else None)
     if notice is not None:
         forget_watch(notice)

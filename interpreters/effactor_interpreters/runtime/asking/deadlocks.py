@@ -11,21 +11,21 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, ref
 
 from effactor.errors import Deadlock
-from effactor_interpreters.runtime.messages.replies import (
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.replies import (
     ROOM_OF,
     TAKING,
     FiberWait,
     subject,
     when_settled,
 )
-from effactor_interpreters.runtime.parts import Part
-from effactor_interpreters.runtime.scheduling.current_task import current_tasks
-from effactor_interpreters.runtime.scheduling.runs import Run
+from effactor_interpreters.runtime.state.runs import Run
+from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.messages.replies import Link
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.system import System
 
 
 def find_cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:

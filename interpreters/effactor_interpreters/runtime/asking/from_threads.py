@@ -11,11 +11,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.asking.ask import ask_nowait, patience
+from effactor_interpreters.runtime.asking.ask import ask_nowait, ask_seconds
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
@@ -43,7 +43,7 @@ def ask_from_thread(
             f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
             "would block its reply; write await ref.ask(...)"
         )
-    patience(cell.system, timeout, "ask_threadsafe")  # what makes no sense is refused here
+    ask_seconds(cell.system, timeout, "ask_threadsafe")  # what makes no sense is refused here
     asking = _Asking(cell, message, timeout, options)
     asking.promised.add_done_callback(partial(_withdraw, cell, weakref.ref(asking)))
     _on_its_loop(cell, "ask_threadsafe", message, asking)

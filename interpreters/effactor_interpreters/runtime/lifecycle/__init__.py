@@ -1,7 +1,6 @@
-"""How an actor starts, fails, restarts and stops, and who is told of its end.
+"""How an actor starts, fails, restarts and stops, who waits for its end, and how a system ends.
 
-Belongs here: supervision, restart limits and back-off, stop policies, death watch.
-Does not belong here: strategies and policies as users write them (that is in `effactor.actors`);
-actors for one ask (that is in `context`); the end of a whole system (that is in `shutdown`);
-cancelled handlers that go on (that is in `dispatch.suspension`).
+Belongs here: hooks, supervision, stop policies, joins, canceled handlers, the shutdown.
+Does not belong here: strategies and policies as users write them (they are in `effactor.actors`);
+spawning and death watch, which find actors by their refs (they are in `actors`).
 """

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor_interpreters.runtime.lifecycle import termination
+from effactor_interpreters.runtime.lifecycle import stopping
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 
 def crash(cell: Cell) -> list[Any]:
@@ -28,11 +28,11 @@ def crash(cell: Cell) -> list[Any]:
         parked += crash(child)
     if (driver := cell.cut_off()) is not None:
         parked.append(driver)
-    if cell.leads is not None:
-        parked += [driver for _member, driver in cell.leads.cut_off()]
-    termination.end_back_off(cell)  # there is no driver to wake, but this removes the timer
-    termination.close(cell, "crashed")
-    termination.stopped(cell)
+    if cell.own_router is not None:
+        parked += [driver for _member, driver in cell.own_router.cut_off()]
+    stopping.end_back_off(cell)  # there is no driver to wake, but this removes the timer
+    stopping.close(cell, "crashed")
+    stopping.stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
     return parked
 
@@ -41,16 +41,16 @@ class Bystanders:
     """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
 
     def __init__(self, cell: Cell) -> None:
-        cold_state = cell.cold_state
-        self._joiners, cold_state.joiners = cold_state.joiners, {}
-        self._notices, cold_state.watchers = cold_state.watchers, {}
+        extras = cell.extras
+        self._joiners, extras.joiners = extras.joiners, {}
+        self._notices, extras.watchers = extras.watchers, {}
 
     def give(self, cell: Cell) -> None:
         """Let them wait for *cell*."""
         if self._joiners:
-            cell.cold_state.joiners = self._joiners
+            cell.extras.joiners = self._joiners
         for watcher, notice in self._notices.items():
-            cell.cold_state.watchers[watcher], notice.watched = notice, cell
+            cell.extras.watchers[watcher], notice.watched = notice, cell
 
 
 def can_revive(cell: Cell) -> bool:
@@ -59,6 +59,6 @@ def can_revive(cell: Cell) -> bool:
     Parts of a pool or router and ephemeral children cannot come back. An actor cannot come back
     either if the actor that would start it has stopped. A virtual one does with its next message.
     """
-    if cell.front is not cell or cell.system.closing or cell.cold_state.ephemeral:
+    if cell.front is not cell or cell.system.closing or cell.extras.ephemeral:
         return False
     return cell.parent is None or cell.parent.is_alive

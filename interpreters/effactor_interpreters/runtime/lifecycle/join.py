@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import Deadlock
-from effactor_interpreters.runtime.messages.replies import Callback, Reply
-from effactor_interpreters.runtime.scheduling.turn import STOPPED
+from effactor_interpreters.runtime.state.replies import Callback, Reply
+from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 _MANY: Final = 8
 """Joiners from which on it pays to look for those that have given up."""
@@ -23,13 +23,13 @@ def when_stopped(cell: Cell, reply: Reply) -> None:
         cell.system.world.found_closed(cell)
         reply.set_result(None)
     else:
-        cold_state = cell.cold_state
-        if len(cold_state.joiners) >= max(_MANY, 2 * cold_state.joiners_kept):
+        extras = cell.extras
+        if len(extras.joiners) >= max(_MANY, 2 * extras.joiners_kept):
             # Those who gave up, as `wait_for` does, must not pile up. The search happens only when
             # the number has doubled, so its cost for each join is constant.
-            cold_state.joiners = {each: None for each in cold_state.joiners if not each.done()}
-            cold_state.joiners_kept = len(cold_state.joiners)
-        cold_state.joiners[cell.system.world.returning(reply, cell, "end")] = None
+            extras.joiners = {each: None for each in extras.joiners if not each.done()}
+            extras.joiners_kept = len(extras.joiners)
+        extras.joiners[cell.system.world.returning(reply, cell, "end")] = None
 
 
 def call_when_stopped(
@@ -37,10 +37,10 @@ def call_when_stopped(
 ) -> Callable[[], None]:
     """Call *function* when a living actor has stopped, unless *done* says that it need not be."""
     joiner = Callback(function, done)
-    cell.cold_state.joiners[joiner] = None
+    cell.extras.joiners[joiner] = None
 
     def take_back() -> None:
-        cell.cold_state.joiners.pop(joiner, None)  # it is gone if the actor has just ended
+        cell.extras.joiners.pop(joiner, None)  # it is gone if the actor has just ended
 
     return take_back
 

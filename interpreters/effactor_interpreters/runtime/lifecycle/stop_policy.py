@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any, ClassVar, final
 
 from effactor._quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
-from effactor_interpreters.runtime.lifecycle.termination import request_stop
-from effactor_interpreters.runtime.messages.system_messages import StopRequest
-from effactor_interpreters.runtime.scheduling.runs import acting
-from effactor_interpreters.runtime.scheduling.states import is_busy
-from effactor_interpreters.runtime.scheduling.turn import STOPPED
+from effactor_interpreters.runtime.lifecycle.stopping import request_stop
+from effactor_interpreters.runtime.state.cell_extras import is_busy
+from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.system_messages import StopRequest
+from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.world import Timer
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.world import Timer
 
 _INSTANT = 1e-9
 

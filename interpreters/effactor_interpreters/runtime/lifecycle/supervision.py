@@ -22,22 +22,23 @@ from effactor.actors._supervision import (
 from effactor.errors import StoreFailed, is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import instance
-from effactor_interpreters.runtime.messages.system_messages import (
+from effactor_interpreters.runtime.state.cell_extras import instance_of
+from effactor_interpreters.runtime.state.restarts import Restarts
+from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
+from effactor_interpreters.runtime.state.system_messages import (
     Failure,
     Restart,
     StopRequest,
     SystemMessage,
 )
-from effactor_interpreters.runtime.scheduling.restarts import Restarts
-from effactor_interpreters.runtime.scheduling.states import instance_of
-from effactor_interpreters.runtime.system.system import DEFAULT_STRATEGY
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Iterator
+    from collections.abc import Iterable, Iterator
 
     from effactor.actors._supervision import SupervisorStrategy
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.messages.system_messages import IfRestartFails
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system_messages import IfRestartFails
+    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
 def _stop(_error: BaseException) -> Directive:
@@ -63,13 +64,13 @@ class _Verdict(NamedTuple):
     reason: str = ""  # for a stop: why, in words
 
 
-def handle_failure(cell: Cell, failure: Failure) -> Generator[Any, Any, None]:
+def handle_failure(cell: Cell, failure: Failure) -> Steps[None]:
     """Supervise a cell with which something else has failed: a child, or one of its handlers."""
     if not failure.is_over(cell):
         yield from supervise(cell, failure.error, failure.message)
 
 
-def supervise(cell: Cell, error: BaseException, message: Any) -> Generator[Any, Any, None]:
+def supervise(cell: Cell, error: BaseException, message: Any) -> Steps[None]:
     """Let the strategy of its supervisor decide about a cell whose handler raised *error*.
 
     *message* is what was being handled; None, or a system message, if it was no user's.
@@ -113,7 +114,7 @@ def supervise(cell: Cell, error: BaseException, message: Any) -> Generator[Any, 
         error, message = failure, None
 
 
-def restart_with_others(cell: Cell, request: Restart) -> Generator[Any, Any, None]:
+def restart_with_others(cell: Cell, request: Restart) -> Steps[None]:
     """Restart because a sibling failed."""
     if request.is_over(cell):
         return
@@ -124,7 +125,7 @@ def restart_with_others(cell: Cell, request: Restart) -> Generator[Any, Any, Non
 
 def _restart(
     cell: Cell, error: BaseException, message: Any, delay: float, if_it_fails: IfRestartFails
-) -> Generator[Any, Any, BaseException | None]:
+) -> Steps[BaseException | None]:
     """Restart an actor; return why that failed, if it is to be supervised."""
     failure = yield from instance.restart(cell, error, message, delay)
     if failure is None or not cell.is_alive:
@@ -140,7 +141,7 @@ def _restart(
     return None
 
 
-def _escalate(cell: Cell, error: BaseException) -> Generator[Any, Any, None]:
+def _escalate(cell: Cell, error: BaseException) -> Steps[None]:
     """Stop the cell; then its parent has failed, unless that is another instance by then."""
     parent = cell.parent
     failure = Failure(error, None, instance_of(parent or cell))
@@ -155,7 +156,7 @@ def _judge(cell: Cell, error: BaseException, message: Any) -> _Verdict:
     """Ask the supervisor's strategy, and count the restart if it is one."""
     strategy = _strategy(cell, message)
     directive = strategy.decide(error)
-    if directive is Directive.RESUME and cell.cold_state.instance_over:
+    if directive is Directive.RESUME and cell.extras.instance_over:
         directive = Directive.RESTART  # a restart has failed: there is nothing to resume
     if directive is Directive.RESUME or directive is Directive.ESCALATE:
         return _Verdict(directive, [])
@@ -173,13 +174,13 @@ def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     if strategy.backoff is not None:
         return "supervise"
     # A virtual actor starts again by itself, and a pool that failed cannot handle a message.
-    starts_alone = instance.host_of(cell) is None and not isinstance(cell.actor, PoolFront)
+    starts_alone = instance.activation_of(cell) is None and not isinstance(cell.actor, PoolFront)
     return "wait" if strategy.max_restarts is None and starts_alone else "stop"
 
 
 def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
     parent = cell.parent
-    if cell.cold_state.ephemeral:
+    if cell.extras.ephemeral:
         return _EPHEMERAL
     own = None if parent is None else parent.actor.supervisor_strategy()
     if parent is not None and own is not None:
@@ -210,13 +211,13 @@ def names_error(cell: Cell, message: Any, error: BaseException) -> bool:
 def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
     """Return the restarts that count together with the one that is to come."""
     if not strategy.shares_limit or _is_alone(cell):
-        cell.cold_state.restarts = cell.cold_state.restarts or Restarts()
-        return cell.cold_state.restarts
+        cell.extras.restarts = cell.extras.restarts or Restarts()
+        return cell.extras.restarts
     if cell.parent is None:
         return cell.system.restarts
-    cold_state = cell.parent.cold_state
-    cold_state.restarts_of_children = cold_state.restarts_of_children or Restarts()
-    return cold_state.restarts_of_children
+    extras = cell.parent.extras
+    extras.restarts_of_children = extras.restarts_of_children or Restarts()
+    return extras.restarts_of_children
 
 
 def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
@@ -266,4 +267,4 @@ def _is_alone(cell: Cell) -> bool:
 
     Virtual actors can leave the memory at any time, so siblings cannot rely on their state.
     """
-    return instance.host_of(cell) is not None
+    return instance.activation_of(cell) is not None

@@ -1,7 +1,6 @@
-"""`ActorSystem`, and what belongs to one system as a whole.
+"""What users hold: `ActorSystem` and `self.context`; and what each operation of a program does.
 
-Belongs here: its living actors by path, its events, saved states, and the table that says what each
-operation of a program (ask, tell, spawn ...) does.
-Does not belong here: how it ends (that is in `shutdown`); the run queue (that is in
-`scheduling.scheduler`); a single actor (that is in `actors` and `lifecycle`).
+Events, the dump, metrics and saved states are here, too. `assembly.py` puts a system together.
+Does not belong here: the data of a system (that is in `state`); its shutdown (that is in
+`lifecycle`).
 """

@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor_interpreters.runtime.context.context import CellContext
-from effactor_interpreters.runtime.dispatch.dispatchers import Dispatchers
-from effactor_interpreters.runtime.dispatch.driver import make_driver
-from effactor_interpreters.runtime.middleware.encoding import Encoding
-from effactor_interpreters.runtime.middleware.persistence import PersistentActors
-from effactor_interpreters.runtime.middleware.stores import Stores
+from effactor_interpreters.runtime.actors.activation import Activations
+from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
+from effactor_interpreters.runtime.handling.driver import make_driver
+from effactor_interpreters.runtime.persistence.encoding import Encoding
+from effactor_interpreters.runtime.persistence.persistent_actors import PersistentActors
+from effactor_interpreters.runtime.persistence.stores import Stores
+from effactor_interpreters.runtime.state.system import System, Wiring
+from effactor_interpreters.runtime.system.context import CellContext
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
-from effactor_interpreters.runtime.system.system import System, Wiring
 from effactor_interpreters.runtime.topics.part import Topics
-from effactor_interpreters.runtime.virtual.activation import Activations
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Broker
     from effactor.topics._codecs import Codec
     from effactor_interpreters.hosts.engine_interface import Hosts
-    from effactor_interpreters.runtime.world import World
+    from effactor_interpreters.runtime.state.world import World
 
 WIRING: Final = Wiring(
     operations=OPERATIONS,

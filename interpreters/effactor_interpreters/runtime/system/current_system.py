@@ -7,11 +7,11 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.parts import Part
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 _ENTERED: Final[ContextVar[System | None]] = ContextVar("effactor_system", default=None)
 

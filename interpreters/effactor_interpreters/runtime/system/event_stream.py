@@ -16,13 +16,13 @@ from effactor import events
 from effactor._arguments import check_callable, count
 from effactor._quoting import quoted
 from effactor_interpreters.runtime.actors.configured import configure_later
-from effactor_interpreters.runtime.scheduling.loop_checks import check_here
-from effactor_interpreters.runtime.stream_sources import Channel
+from effactor_interpreters.runtime.asking.stream_sources import Channel
+from effactor_interpreters.runtime.state.loop_checks import check_here
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 _ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
@@ -231,8 +231,8 @@ class EventStream:
 def _give_envelopes_to_all(system: System) -> None:
     """Configure the plain cells. Only those spawned since the last call can be plain."""
     newest_first = reversed(system.cells.values())
-    for cell in list(takewhile(lambda cell: not cell.cold_state.is_traceable, newest_first)):
-        cell.cold_state.is_traceable = True
+    for cell in list(takewhile(lambda cell: not cell.extras.is_traceable, newest_first)):
+        cell.extras.is_traceable = True
         if cell.is_plain:
             configure_later(cell)
 

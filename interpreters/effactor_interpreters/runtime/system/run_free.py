@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.synchronous import answer_of
-from effactor_interpreters.runtime.scheduling.runs import Run
-from effactor_interpreters.runtime.shutdown.gate import check_outside
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
+from effactor_interpreters.runtime.state.runs import Run
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 async def run_free(system: System, program: Program[Any, Any]) -> Any:

@@ -22,31 +22,32 @@ from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.actors.finding import nearest
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.lifecycle.instance import restore
-from effactor_interpreters.runtime.messages.envelope import Question
-from effactor_interpreters.runtime.messages.replies import Callback, reject
-from effactor_interpreters.runtime.messages.system_messages import SystemMessage
-from effactor_interpreters.runtime.scheduling.loop_checks import check_here
+from effactor_interpreters.runtime.state.envelope import Question
+from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.replies import Callback, reject
+from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
+    from collections.abc import Callable, Coroutine
 
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.turns.current_task import Steps
 
 Unknown = Literal["fail", "skip"]
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Errand(SystemMessage):
+class BetweenMessages(SystemMessage):
     """Something to do between two messages, after all messages before it, in whatever order.
 
     It is done in the actor's driver, and returns the reply.
     """
 
-    behind_mail = True
+    waits_for_messages = True
 
     _name: str
-    do: Callable[[Cell], Generator[Any, Any, Any]]
+    do: Callable[[Cell], Steps[Any]]
 
     @override
     def __repr__(self) -> str:
@@ -60,10 +61,10 @@ class _NotSaved:
     error: Exception
 
 
-def _save_one(cell: Cell) -> Generator[Any, Any, Any]:
+def _save_one(cell: Cell) -> Steps[Any]:
     """Return an actor's state, when none of its handlers runs; or why it cannot be saved."""
-    if cell.leads is not None:
-        yield from cell.leads.rest()
+    if cell.own_router is not None:
+        yield from cell.own_router.rest()
     try:
         # A copy, because the next message may change what the hook returned.
         return deepcopy((yield from cell.finish(cell.actor.save_state())))
@@ -71,16 +72,16 @@ def _save_one(cell: Cell) -> Generator[Any, Any, Any]:
         return _NotSaved(error)
 
 
-def _load_one(state: Any, cell: Cell) -> Generator[Any, Any, None]:
+def _load_one(state: Any, cell: Cell) -> Steps[None]:
     """Give an actor its state, when none of its handlers runs; what that raises is a failure."""
-    if cell.leads is not None:
-        yield from cell.leads.rest()
+    if cell.own_router is not None:
+        yield from cell.own_router.rest()
     yield from cell.finish(cell.actor.load_state(state))
     yield from restore(cell)  # what a persistent actor has stored is newer
 
 
-_SAVE = Errand("save_state", _save_one)
-_BEHIND = Errand("probe", lambda cell: cell.finish(None))
+_SAVE = BetweenMessages("save_state", _save_one)
+_BEHIND = BetweenMessages("probe", lambda cell: cell.finish(None))
 
 
 def _give(cell: Cell, request: SystemMessage, reply: Any) -> None:
@@ -185,7 +186,7 @@ async def _load(system: System, targets: list[tuple[Cell, Any]]) -> None:
         return
     system.bind()
     for cell, state in targets:
-        request = Errand("load_state", partial(_load_one, state))
+        request = BetweenMessages("load_state", partial(_load_one, state))
         reply = system.loop.create_future()
         _give(cell, request, reply)
         try:

@@ -12,10 +12,15 @@ from effactor.programs._do import Do, program
 from effactor.streams._sources import AwaitSource, Open, Opened
 from effactor.streams._stream import HANDLED, Stream
 from effactor.topics._topic import Subscription
-from effactor_interpreters.runtime.dispatch.task_calls import await_in_task
-from effactor_interpreters.runtime.messages.replies import settle
-from effactor_interpreters.runtime.stream_sources import Channel, Iteration, Reader, cancelled
-from effactor_interpreters.runtime.streamed_replies.consumer import Iterated, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import Iterated, on_its_thread
+from effactor_interpreters.runtime.asking.stream_sources import (
+    Channel,
+    Iteration,
+    Reader,
+    cancelled,
+)
+from effactor_interpreters.runtime.handling.task_calls import await_in_task
+from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.system.run_free import run_free
 from effactor_interpreters.runtime.topics.part import open_messages
 
@@ -23,7 +28,7 @@ if TYPE_CHECKING:
     from asyncio import Future, Task
 
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
 
 
 def _open(operation: Open, fiber: Fiber) -> Opened:

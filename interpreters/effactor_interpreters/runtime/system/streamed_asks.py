@@ -11,20 +11,20 @@ from typing_extensions import override
 from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.actors.finding import nobody, receiver
-from effactor_interpreters.runtime.asking.ask import Asker, limit_of, patience
+from effactor_interpreters.runtime.asking.ask import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import outsider
-from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
-from effactor_interpreters.runtime.messages.outcomes import as_failure
-from effactor_interpreters.runtime.messages.replies import FiberWait, Link
-from effactor_interpreters.runtime.scheduling.runs import Run
-from effactor_interpreters.runtime.streamed_replies.consumer import next_item
-from effactor_interpreters.runtime.streamed_replies.stream import Stream
+from effactor_interpreters.runtime.asking.reply_consumers import next_item
+from effactor_interpreters.runtime.asking.streamed_reply import Stream
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.handler_outcomes import as_failure
+from effactor_interpreters.runtime.state.replies import FiberWait, Link
+from effactor_interpreters.runtime.state.runs import Run
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
 
 
 def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
@@ -34,7 +34,7 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     cell = receiver(system, ref, asked=message)
     if cell is None:
         raise OperationFailed(nobody(system, ref, message))
-    timeout = patience(system, operation.time_limit, "free_ask_stream")
+    timeout = ask_seconds(system, operation.time_limit, "free_ask_stream")
     limit, outer = fiber.time_limit, limit_of(owner)
     if outer is not None:
         limit = outer if limit is None else min(limit, outer)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from effactor._arguments import check_type
 from effactor_interpreters.fibers.spans import Tracer
-from effactor_interpreters.runtime.scheduling.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.part import Topics
 

@@ -40,8 +40,8 @@ from effactor.topics._codecs import Encoded
 from effactor.topics._topic import PAUSE
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
-from effactor_interpreters.runtime.messages.dead_letters import FAILED, UNDECODABLE
-from effactor_interpreters.runtime.messages.replies import settle
+from effactor_interpreters.runtime.state.dead_letters import FAILED, UNDECODABLE
+from effactor_interpreters.runtime.state.replies import settle
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -49,8 +49,8 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Batch, Member, Output
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 
@@ -260,7 +260,7 @@ class GroupConsumer:
         loop = cell.system.loop
         # As many messages at once as the actor handles, each of another partition.
         topic: Any = subscription.topics
-        handlers = 1 if cell.leads is None else cell.leads.at_once or topic.partitions
+        handlers = 1 if cell.own_router is None else cell.own_router.at_once or topic.partitions
         # In contexts of their own: what the actor handles now has ended when they go on.
         self._tasks = {
             loop.create_task(self._consume(), name=what, context=Context())

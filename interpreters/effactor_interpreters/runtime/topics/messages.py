@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, final
 from typing_extensions import override
 
 from effactor.streams._stream import unacknowledged
-from effactor_interpreters.runtime.messages.dead_letters import SLOW
-from effactor_interpreters.runtime.streamed_replies.consumer import Pulled, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import Pulled, on_its_thread
+from effactor_interpreters.runtime.state.dead_letters import SLOW
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Subscription
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 

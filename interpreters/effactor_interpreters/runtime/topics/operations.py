@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.streams._join import Late
 from effactor.topics._operations import Publish, Subscribe, Subscribers
-from effactor_interpreters.runtime.actors.cell import Cell
 from effactor_interpreters.runtime.actors.finding import nobody, receiver
-from effactor_interpreters.runtime.dispatch.task_calls import await_in_task
-from effactor_interpreters.runtime.messages import dead_letters
+from effactor_interpreters.runtime.handling.task_calls import await_in_task
+from effactor_interpreters.runtime.state import dead_letters
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:

@@ -12,14 +12,14 @@ from effactor._quoting import quoted
 from effactor.programs._operation import remote_address
 from effactor.topics._broker import Broker
 from effactor.topics._topic import Subscription, Topic, subscription_of
-from effactor_interpreters.runtime.parts import Part, Reading
+from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
 from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
-    from effactor_interpreters.runtime.actors.cell import Cell
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
 
 _LAG: Final = "effactor.group.lag"
 _TOPIC: Final = "messaging.destination.name"

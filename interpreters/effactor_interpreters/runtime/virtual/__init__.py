@@ -1,7 +1,5 @@
-"""Virtual actors: found by class and id, started by their first message, stopped when idle.
+"""The registry through which users reach virtual actors, and its store in SQLite.
 
-Belongs here: the registry that users call, starting a virtual actor again while messages wait for
-it, storing the ids of active ones.
-Does not belong here: the classes `VirtualId` and `RegistryStore` (they are in `effactor.actors`);
-actors that exist for one ask (that is in `context`).
+Does not belong here: how a virtual actor is started and restarted (that is in
+`actors/activation.py`); the store at Redis (that is in `remote`).
 """

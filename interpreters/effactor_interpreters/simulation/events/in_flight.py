@@ -11,7 +11,7 @@ from collections import deque
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, get_args
 
-from effactor_interpreters.runtime.messages.system_messages import START, SystemMessage
+from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Beginning,
@@ -26,10 +26,10 @@ from effactor_interpreters.simulation.events.events import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from effactor_interpreters.runtime.actors.cell import Cell
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
-    from effactor_interpreters.runtime.scheduling.runs import Run
-    from effactor_interpreters.runtime.system.system import System
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Channel
 
 

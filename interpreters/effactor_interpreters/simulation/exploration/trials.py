@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from effactor.programs._program import Program
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.choices.script import Chooser, Script
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.strategies.strategy import Strategy

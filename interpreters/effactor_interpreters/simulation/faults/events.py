@@ -19,7 +19,7 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind, Recorded
-from effactor_interpreters.runtime.messages.system_messages import START
+from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.simulation.events.events import (
     Key,
     MessageArrival,
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from effactor.traces._record import Kind as RecordKind
-    from effactor_interpreters.runtime.messages.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.simulation.choices.script import Chooser, RecordedFault
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.actor_clocks import LocalClock

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from _collections_abc import dict_items
     from collections.abc import Callable, Iterable, Iterator
 
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 

@@ -42,7 +42,7 @@ from effactor_interpreters.fibers.source_lines import (
     is_users,
     line_of,
 )
-from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox import time_and_random
 from effactor_interpreters.simulation.sandbox.patches import (

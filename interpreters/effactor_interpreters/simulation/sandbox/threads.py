@@ -42,7 +42,7 @@ from typing_extensions import override
 
 from effactor.errors import Deadlock, EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
-from effactor_interpreters.runtime.scheduling.current_task import current_tasks
+from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.sandbox import guard
 from effactor_interpreters.simulation.sandbox.patches import (

@@ -23,7 +23,7 @@ from effactor.consistency._linearizability import linearizable
 from effactor.consistency._model import Model, Partition
 from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.runtime.messages.dead_letters import DeadLetter
+from effactor_interpreters.runtime.state.dead_letters import DeadLetter
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
 from effactor_interpreters.simulation.world.world import SimulatedWorld

@@ -9,10 +9,10 @@ from effactor.programs._stash_and_become import Become, Stash, Unbecome, Unstash
 from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.outcomes import SUSPENDED, AtOnce
-from effactor_interpreters.runtime.actors.cell import Cell
-from effactor_interpreters.runtime.context.orchestration import StartChild
-from effactor_interpreters.runtime.scheduling.states import STASHED
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.cell_extras import STASHED
 from effactor_interpreters.runtime.system.operations import OPERATIONS
+from effactor_interpreters.runtime.system.orchestration import StartChild
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.choices.token import fingerprint
 

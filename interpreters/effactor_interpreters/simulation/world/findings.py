@@ -25,12 +25,12 @@ from effactor.errors import MessageChanged, Unhandled, is_one_of
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import names_error
-from effactor_interpreters.runtime.messages.system_messages import SystemMessage
+from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
 from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.events.events import Key, MessageArrival, SimulatedEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld
 

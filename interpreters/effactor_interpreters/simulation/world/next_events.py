@@ -34,7 +34,7 @@ from effactor_interpreters.simulation.sandbox.guard import waits_at
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.runtime.actors.cell import Cell
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.events.events import Key
     from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.world.world import SimulatedWorld

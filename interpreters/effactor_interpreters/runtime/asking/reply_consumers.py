@@ -1,0 +1,342 @@
+"""The consumer's end of a streamed reply: `ref.ask_stream(message)` and `free_ask_stream`."""
+
+from __future__ import annotations
+
+from asyncio import CancelledError, Future
+from dataclasses import dataclass
+from functools import partial
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
+
+from typing_extensions import TypeVar, override
+
+from effactor.streams._stream import unacknowledged
+from effactor_interpreters.runtime.asking.ask import Asker, ask_seconds, limit_of
+from effactor_interpreters.runtime.asking.deadlocks import outsider
+from effactor_interpreters.runtime.asking.streamed_reply import Stream
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.replies import (
+    FiberWait,
+    Wait,
+    new_reply,
+    outcome,
+    subject,
+    when_settled,
+)
+from effactor_interpreters.runtime.turns.current_task import current_tasks
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterator
+
+    from effactor.actors._envelope import SendOptions
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.system import System
+
+T = TypeVar("T")
+
+
+class Iterated(Generic[T]):
+    """Items for one `async for`. To leave the loop early stops whatever makes them.
+
+    It is an async context manager, too, for code that keeps it in a variable.
+    """
+
+    def __init__(self) -> None:
+        self._loops: int = 0
+
+    def __aiter__(self) -> Loop[T]:
+        """Iterate over the items, once."""
+        self._loops += 1
+        return Loop(self.__anext__, self._loop_ended)
+
+    def _loop_ended(self) -> None:
+        """Leave it, unless others iterate over it."""
+        self._loops -= 1
+        if not self._loops:
+            self._forgotten()
+
+    async def __anext__(self) -> T:
+        """Wait for the next item."""
+        raise NotImplementedError
+
+    async def aclose(self) -> None:
+        """Leave it."""
+        raise NotImplementedError
+
+    async def __aenter__(self) -> Self:
+        """Return itself."""
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        """Leave it."""
+        await self.aclose()
+
+    def __del__(self) -> None:
+        """Close it, because no other code can do this."""
+        self._forgotten()
+
+    def _forgotten(self) -> None:
+        """Leave it if it has not ended. Called on any thread, perhaps more than once."""
+        raise NotImplementedError
+
+
+class Pulled(Iterated[T]):
+    """Items that a stream takes many at a time, and a loop one by one."""
+
+    def pull(self) -> Iterator[T] | Future[Iterator[T]] | None:
+        """Return the items that are there, or wait for some; None at the end."""
+        raise NotImplementedError
+
+    def taken(self) -> Callable[[], object]:
+        """Return what acknowledges all items that have been taken so far."""
+        return unacknowledged()
+
+    def leave(self) -> None:
+        """Take no more items."""
+        raise NotImplementedError
+
+    @override
+    async def aclose(self) -> None:
+        """Take no more items."""
+        self.leave()
+
+    @override
+    async def __anext__(self) -> T:
+        """Acknowledge the items before, and wait for the next one."""
+        self.taken()()
+        while True:
+            found = self.pull()
+            if isinstance(found, Future):
+                found = await found
+            if found is None:
+                raise StopAsyncIteration
+            for item in found:
+                return item
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Loop(Generic[T]):
+    """One `async for`. Only the loop itself refers to it, so `break` is its end.
+
+    The items cannot tell by their own end: they may be kept in a variable.
+    """
+
+    _next: Callable[[], Coroutine[Any, Any, T]]
+    _ended: Callable[[], None]
+    _has_begun: bool = False
+
+    def __aiter__(self) -> Self:
+        """Return the loop."""
+        return self
+
+    def __anext__(self) -> Coroutine[Any, Any, T]:
+        """Wait for the next item."""
+        return self._next() if self._has_begun else self._first()
+
+    async def _first(self) -> T:
+        """Keep the loop until its first item: in `anext(aiter(items))`, nothing else does."""
+        self._has_begun = True
+        try:
+            return await self._next()
+        finally:
+            del self  # or the traceback of an error would keep it
+
+    def __del__(self) -> None:
+        """Learn that the loop is over."""
+        self._ended()
+
+
+def on_its_thread(system: System, function: Callable[..., object], *args: Any) -> None:
+    """Call a function on the system's thread, now or soon: garbage is collected on any thread."""
+    if get_ident() == system.thread:
+        function(*args)
+    else:
+        system.loop.call_soon_threadsafe(function, *args)
+
+
+class ReplyStream(Iterated[Any]):
+    """The items that a handler yields for one ask: `async for item in ref.ask_stream(message)`.
+
+    Leaving the loop stops the handler at once.
+    """
+
+    def __init__(self, open_: Callable[[], Stream]) -> None:
+        super().__init__()
+        self._open = open_
+        self._stream: Stream | None = None
+
+    def send(self) -> Stream:
+        """Send the message. Without this call, the request for the first item does so."""
+        # Kept before it is sent: its handler may begin at once, and have it closed.
+        stream = self._stream = self._open()
+        try:
+            stream.send()
+        except BaseException:
+            self._stream = None
+            raise
+        return stream
+
+    @override
+    async def __anext__(self) -> Any:
+        """Wait for the next item.
+
+        Raises:
+            AskFailed: Or what the handler raised, after the items that came before.
+        """
+        stream, taker = self._stream, None
+        if stream is not None and stream.items:
+            task = current_tasks.get(stream.cell.system.loop)
+            if task is not None and task is stream.latest_task():
+                return stream.take()  # the usual case: it is there, and the consumer is the same
+        try:
+            if stream is None:
+                stream = self.send()
+            system = stream.cell.system
+            asker = Asker(system)
+            taker = asker.cell or outsider(system)
+            stream.taken_by(taker, current_tasks.get(system.loop))
+            while not stream.items and not stream.is_over:
+                check_here(system, "ask_stream")
+                await outcome(next_item(stream, asker))  # others may be faster to take the item
+            if stream.items:
+                return stream.take()
+            stream.end()
+        except CancelledError:
+            if stream is not None:
+                stream.interrupted(taker)
+            raise
+        finally:
+            # A stored exception keeps this frame alive, but it must not keep the stream open.
+            del self
+        error = stream.error
+        if error is None:
+            raise StopAsyncIteration
+        if isinstance(error, StopAsyncIteration):  # would be taken for a good end
+            raise RuntimeError(  # noqa: TRY004 - no type is wrong
+                f"{stream.cell.full_path} raised StopAsyncIteration"
+            ) from error
+        raise error
+
+    def __await__(self) -> NoReturn:
+        """Refuse."""
+        raise TypeError(
+            'ask_stream: a stream cannot be awaited; write "async for item in '
+            'ref.ask_stream(...)", or "await ref.ask(...)" for a list of all items'
+        )
+
+    @override
+    async def aclose(self) -> None:
+        """Leave the stream."""
+        self.close()
+
+    def close(self) -> None:
+        """Leave the stream, and stop the handler if it still runs."""
+        if self._stream is not None:
+            check_here(self._stream.cell.system, "close")
+            self._stream.close()
+
+    @property
+    def is_ended(self) -> bool:
+        """Whether the handler has ended; items may be left."""
+        return self._stream is not None and self._stream.done()
+
+    @property
+    def is_left(self) -> bool:
+        """Whether somebody has left it, or no item came in time: its handler is interrupted."""
+        return self._stream is not None and self._stream.closed
+
+    def unbound(self) -> None:
+        """Let the senders continue without a limit: no items are read until they have ended."""
+        if self._stream is not None:
+            self._stream.unbound()
+
+    @override
+    def _forgotten(self) -> None:
+        """Leave the stream if somebody still has to learn of its end, from any thread."""
+        stream = self._stream
+        if stream is None or stream.cell.system.loop.is_closed():
+            return
+        if stream.done() and not stream.at_end:
+            return
+        on_its_thread(stream.cell.system, stream.close)
+
+
+class _ItemWait(Wait):
+    """What a handler waits for until the next item is there."""
+
+    def __init__(self, stream: Stream, target: Cell, message: Any) -> None:
+        super().__init__(target, message)
+        self._stream = stream
+
+    @override
+    def link(self) -> Link | None:
+        """Return the ask without whose reply the waiter can never go on, if there is one."""
+        return None if self._stream.is_coming else super().link()
+
+
+def next_item(
+    stream: Stream, asker: Asker, for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait
+) -> Any:
+    """Wait until there is an item, or none any more.
+
+    Returns:
+        A reply that is settled then; for a program it is what *for_program* makes.
+
+    Raises:
+        Deadlock: If the handler waits for the consumer of its items.
+    """
+    cell, message = stream.cell, stream.envelope.message
+    timeout = asker.within(stream.timeout)
+    if timeout is None and not stream.is_coming and (deadlock := asker.deadlock(cell, message)):
+        stream.close(deadlock)
+        raise deadlock
+    reply = new_reply(cell, message, asker.fiber, for_program, partial(_ItemWait, stream))
+
+    if timeout is not None:
+
+        def expired() -> None:
+            if not reply.done():
+                stream.timed_out(timeout)  # which settles the reply
+
+        what = f"timeout of {subject(message)} to {cell.ref.path}"
+        when_settled(reply, cell.system.world.call_later(timeout, expired, what).cancel)
+    stream.when_ready(reply)
+    return reply
+
+
+def ask_stream(
+    cell: Cell,
+    message: Any,
+    timeout: float | None,
+    ahead: int,
+    options: SendOptions | None,
+    *,
+    follows: bool = True,
+) -> ReplyStream:
+    """Ask for a stream of replies; the message is sent when the first item is asked for.
+
+    The arguments are those of `ref.ask_stream`. *follows* tells whether the events of a task are
+    wanted, and not the result alone.
+    """
+
+    def open_() -> Stream:
+        stream = stream_to(cell, message, timeout, ahead, options)
+        stream.follows = follows
+        return stream
+
+    return ReplyStream(open_)
+
+
+def stream_to(
+    cell: Cell, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+) -> Stream:
+    """Make a stream for the current actor or task; its message is not sent yet."""
+    system = cell.system
+    check_here(system, "ask_stream")
+    asker = system.actor_or_run()
+    seconds = ask_seconds(system, timeout, "ask_stream")
+    envelope = MessageEnvelope(cell, message, "ask", asker, options, limit_of(asker))
+    return Stream(envelope, seconds, ahead)

@@ -1,0 +1,233 @@
+"""Dispatchers: pools of threads for `def` handlers that would block the event loop, and hosts.
+
+An actor still handles one message at a time: its cell waits until the thread has ended. It
+waits also when the handler is cancelled, because a thread cannot be. In a simulated world
+such a handler is one step on the loop's own thread.
+"""
+
+from __future__ import annotations
+
+import itertools
+from asyncio import CancelledError, wait
+from collections.abc import Mapping
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from contextlib import suppress
+from contextvars import Context, ContextVar, copy_context
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from typing_extensions import override
+
+from effactor._arguments import count
+from effactor._quoting import quoted
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._pool import Pool, PoolFront
+from effactor.actors._spawn_options import DEFAULT, Props
+from effactor_interpreters.hosts.engine_interface import Hosts
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor_interpreters.hosts.placed_actors import Placement
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.system import System
+
+THREAD: Final = "thread"
+PROCESS: Final = "process"
+"""Names of the dispatchers that every system has."""
+
+handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
+    "handled_in_thread", default=None
+)
+"""The envelope of the message that this thread handles."""
+
+
+def outside_threads() -> Context | None:
+    """Return a copy of the current context in which no message is handled in a thread.
+
+    It is for what a handler in a thread hands to the loop; None if the current one is like that.
+    """
+    if handled_in_thread.get() is None:
+        return None
+    context = copy_context()
+    context.run(handled_in_thread.set, None)
+    return context
+
+
+class Dispatcher:
+    """A pool of threads for the handlers of some actors."""
+
+    def __init__(self, name: str, pool: int | Executor | None) -> None:
+        """Keep the pool, or how many threads one may have; None leaves that to Python."""
+        self.name: str = name  # as `spawn(dispatcher=...)` calls it
+        self._pool = pool
+        self._own: Executor | None = None
+
+    def executor(self) -> Executor:
+        """Return the pool, started when it is first needed."""
+        if isinstance(self._pool, Executor):
+            return self._pool
+        self._own = self._own or ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
+        return self._own
+
+    def end(self) -> None:
+        """Let the threads end, if the pool is the system's own."""
+        if self._own is not None:
+            self._own.shutdown(wait=False, cancel_futures=True)
+            self._own = None
+
+    async def run(
+        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
+    ) -> Any:
+        """Run a handler in a thread, and return what it returns."""
+        variables = copy_context()  # the handler's own may be entered on the loop meanwhile
+        variables.run(handled_in_thread.set, envelope)
+        system = cell.system
+        running = system.world.in_thread(
+            self.executor, partial(variables.run, handler, cell.actor, message)
+        )
+        if not running.done():
+            cell.extras.thread = running
+            try:
+                await self._wait(cell, running)
+            finally:
+                cell.extras.thread = None
+                if not running.done():  # the shutdown's time is over
+                    system.log.error(
+                        "a handler of %s still runs in a thread of the dispatcher %r, and a "
+                        "thread cannot be cancelled",
+                        cell.full_path,
+                        self.name,
+                    )
+        try:
+            return running.result()
+        except NoGuardHolds:
+            raise envelope.unhandled(cell) from None
+
+    @coroutine
+    def _wait(self, cell: Cell, running: Future[Any]) -> Steps[None]:
+        """Wait for a thread, also while the handler is cancelled, if there is time."""
+        cancelled: CancelledError | None = None
+        loop = cell.system.loop
+        while not running.done():
+            waiting = loop.create_future()
+            running.add_done_callback(partial(_wake, loop, waiting))
+            try:
+                yield from waiting
+            except CancelledError as error:
+                cancelled = error
+                if running.cancel() or cell.system.out_of_time:
+                    break  # it has not started, or the time limit of the shutdown is over
+        if cancelled is not None:
+            raise cancelled
+
+
+def _wake(loop: Any, waiting: Any, _running: Future[Any]) -> None:
+    with suppress(RuntimeError):  # the loop is closed, so no task waits any more
+        loop.call_soon_threadsafe(settle, waiting)
+
+
+def dispatchers_of(system: System) -> Dispatchers:
+    """Return the dispatchers of a system."""
+    return system.parts.get(Dispatchers)
+
+
+class Dispatchers(Part):
+    """The dispatchers of a system, by name."""
+
+    def __init__(self, pools: Mapping[str, int | Executor | Hosts] | None = None) -> None:
+        """Check the pools, if there are any beside the one that is always there.
+
+        Raises:
+            TypeError: If they are no mapping from names, or one is neither a number of threads
+                nor an executor nor hosts.
+        """
+        self._found: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
+        self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
+        self.placements: dict[str, Placement] = {}  # of the hosts that are in use
+        self.numbers: Iterator[int] = itertools.count(1)  # of the hosts that start
+        self._is_on_host = False
+        if pools is None:
+            return
+        must = "ActorSystem: dispatchers must map names to numbers of threads, executors or hosts"
+        if not isinstance(pools, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(f'{must}, such as {{"io": 4}}, got {quoted(pools)}')
+        for name, pool in pools.items():
+            if not isinstance(name, str) or not name:  # pyright: ignore[reportUnnecessaryIsInstance]
+                raise TypeError(
+                    f"ActorSystem: the keys of dispatchers must be names, got {quoted(name)}"
+                )
+            if isinstance(pool, Hosts):
+                self.hosts[name] = pool
+                continue
+            self.hosts.pop(name, None)
+            if isinstance(pool, bool) or not isinstance(pool, int | Executor):  # pyright: ignore[reportUnnecessaryIsInstance]
+                raise TypeError(f"{must}, got {quoted(pool)} for {quoted(name)}")
+            if isinstance(pool, int):
+                count("ActorSystem", f"dispatchers[{quoted(name)}]", pool)
+            self._found[name] = Dispatcher(name, pool)
+
+    def run_here(self, hosts: list[str]) -> None:
+        """Learn that this is a host: actors for *hosts* run on its loop, the others in threads."""
+        self.hosts, self._is_on_host = dict.fromkeys(hosts), True
+
+    def placed(self, system: System, factory: Any, how: Props, check: Any) -> Any:
+        """Return the factory of a stand-in, if the actor belongs on a host; else None."""
+        kind = factory.func if isinstance(factory, partial) else factory
+        name = how.over(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
+        is_here = self._is_on_host or type(kind) is Pool or hasattr(kind, "__effactor_placed__")
+        if name not in self.hosts or is_here:
+            return None
+        if name not in self.placements:
+            from effactor_interpreters.hosts import placed_actors, processes
+
+            hosts = self.hosts[name] or processes.ProcessHosts()
+            self.placements[name] = placed_actors.Placement(system, hosts)
+        placement = self.placements[name]
+        return partial(placement.proxy_class(kind), placement, factory, check)
+
+    def find(self, name: str, cell: Cell) -> Dispatcher | None:
+        """Find the threads for an actor; None if it belongs on a host."""
+        kind = type(cell.actor).__name__
+        if name in self.hosts:
+            is_placed = type(cell.actor) is PoolFront or hasattr(cell.actor, "__effactor_placed__")
+            if is_placed or self._is_on_host:
+                return None
+            raise TypeError(
+                f"spawn: {kind} has dispatcher={quoted(name)}, but a function has created it at "
+                f"home; write spawn(partial({kind}, ...)), or give the dispatcher to spawn"
+            )
+        found = self._found.get(THREAD if self._is_on_host else name)
+        if found is None:
+            known = ", ".join(repr(each) for each in (*self._found, *self.hosts))
+            raise ValueError(
+                f"spawn: dispatcher must be one of {known}, got {quoted(name)}; name others in "
+                f"ActorSystem(dispatchers={{{quoted(name)}: 4}})"
+            )
+        behavior = cell.behavior
+        catches = behavior.catch_all is not None and not behavior.catch_all_is_coroutine
+        if not (behavior.plain or catches or getattr(cell.actor, "__effactor_may_block__", False)):
+            raise TypeError(
+                f"spawn: dispatcher={quoted(name)} runs `def` handlers in threads, but {kind} has "
+                "only `async def` handlers, which run on the event loop; write blocking handlers "
+                "as `def`, or leave out dispatcher"
+            )
+        return found
+
+    @override
+    def closed(self) -> None:
+        """Let all threads end, and kill all hosts."""
+        for dispatcher in self._found.values():
+            dispatcher.end()
+        for placement in self.placements.values():
+            placement.end()
+
+    @override
+    async def finish(self) -> None:
+        """Wait until the links to the hosts have ended."""
+        if tasks := [link.task for each in self.placements.values() for link in each.links]:
+            await wait(tasks)

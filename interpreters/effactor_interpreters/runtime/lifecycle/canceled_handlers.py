@@ -1,0 +1,103 @@
+"""End a handler that ignores its cancellation.
+
+A handler may clean up when it is cancelled, and wait while it does. One that swallows
+its CancelledError looks the same from outside, so it gets some time; after that its
+coroutine is closed where it waits, and may wait no more.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
+from effactor_interpreters.runtime.state.envelope import envelope_of
+from effactor_interpreters.runtime.state.replies import (
+    ProgramWait,
+    Wait,
+    handler_ended,
+)
+from effactor_interpreters.runtime.turns.turn import Driver
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+GRACE_PERIOD: Final = 10.0
+"""Seconds that a handler may go on after it was cancelled for good."""
+
+
+def start_grace_period(cell: Cell) -> None:
+    """Learn that a handler waits although it has just been cancelled."""
+    driver = cell.driver
+    # Without a reason it was cancelled by something of its own, such as `asyncio.timeout`.
+    if driver is not None and driver.grace is None and _why(cell) is not None:
+        what = f"time limit of a cancelled handler of {cell.ref.path}"
+        driver.grace = cell.system.world.call_later(GRACE_PERIOD, lambda: _end(cell, driver), what)
+
+
+def _why(cell: Cell) -> str | None:
+    """Say why the handler that runs must end, or None."""
+    if cell.killed is not None:
+        return cell.killed
+    envelope = envelope_of(cell)
+    if envelope is None:
+        return None
+    token = envelope.cancellation
+    if token is not None and token.cancelled:
+        return "had an ask whose cancellation token was cancelled"
+    if envelope.stream is not None and envelope.stream.closed:
+        return "had an ask for a stream that the asker has closed"
+    return None
+
+
+def _end(cell: Cell, driver: Driver) -> None:
+    extras = cell.extras
+    driver.grace = None
+    why = _why(cell)
+    if why is None or cell.driver is not driver:
+        return
+    text = "a handler of %s still runs%s %g s after it was cancelled (the actor %s); %s"
+    if extras.thread is not None and not extras.thread.done():
+        waits = "a thread cannot be cancelled, so the actor waits for it"
+        cell.system.log.error(text, cell.full_path, " in a thread", GRACE_PERIOD, why, waits)
+        return
+    cell.system.log.error(text, cell.full_path, "", GRACE_PERIOD, why, "the handler is closed")
+    close_handler(cell, driver, why)
+    extras.envelope = None
+    if type(driver) is Driver:  # a real task ends the turn itself
+        cell.end_turn()
+
+
+_REASON = "did not stop within the time limit of the shutdown"
+
+
+def leave_behind(cell: Cell) -> None:
+    """Take an actor out of its system, and fail the ask that it handles.
+
+    Its handler is closed where it waits: its `finally` runs, and may wait no more.
+    """
+    killed = cell.killed or _REASON
+    driver = cell.cut_off()
+    router = cell.own_router
+    handlers = [] if router is None else router.cut_off()
+    close(cell, _REASON)
+    cell.extras.killed = killed  # so that the ask gets an ActorStopped
+    stopped(cell)
+    if driver is not None:
+        close_handler(cell, driver, killed)
+    for routee, its in handlers:
+        routee.extras.killed = killed
+        close_handler(routee, its, killed)
+
+
+def close_handler(cell: Cell, driver: Driver, why: str) -> None:
+    """Close a handler where it waits, and fail the ask that it handles; *why* is for the sender."""
+    waiting = driver.waiting
+    if isinstance(waiting, ProgramWait):
+        waiting.fiber.abandon()
+    with suppress(Exception):  # it may raise anything, or insist on waiting
+        driver.close_handler()
+    if type(waiting) is Wait:
+        waiting.cancel()  # its ask is withdrawn, and the ask's timer is gone
+    handler_ended(cell, driver.message, driver.reply, why)

@@ -1,0 +1,45 @@
+"""`Encoding`: how a system encodes the values that it stores or sends to other processes."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, final
+
+from effactor._arguments import check_type
+from effactor.topics._codecs import Codec
+from effactor_interpreters.runtime.state.parts import Part
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.storage.values import Values
+
+
+def encoding_of(system: System) -> Encoding:
+    """Return the encoding of a system."""
+    return system.parts.get(Encoding)
+
+
+@final
+class Encoding(Part):
+    """The arguments `codec` and `renames` of a system.
+
+    Attributes:
+        codec: For topics and messages. It knows the renamed classes, too.
+    """
+
+    def __init__(self, codec: Codec | None, renames: Mapping[str, type[Any]] | None) -> None:
+        example = "a Codec, such as Codec().with_(Money, encode=str, decode=Money)"
+        check_type("ActorSystem", "codec", codec, Codec | None, example)
+        self.codec: Codec = codec or Codec()
+        self._renames = renames
+        if renames is not None:
+            self.codec = self.codec.with_renames(self.values.renames)  # which has checked them
+
+    @cached_property
+    def values(self) -> Values:
+        """For stores. It is made at its first use, because its import takes long."""
+        from effactor_interpreters.storage import values
+
+        return values.Values(self._renames, conversions=self.codec.conversions)

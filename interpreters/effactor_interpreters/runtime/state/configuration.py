@@ -1,0 +1,213 @@
+"""`Configuration`: what an actor has beyond the default, such as middleware or a router.
+
+The objects in it are made by higher folders. The protocols here say what the lower ones may ask of
+them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol, final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Sequence
+    from contextvars import Context
+
+    from effactor.actors._behavior import Behavior
+    from effactor.actors._envelope import Middleware, Next
+    from effactor.actors._mailbox_order import Inbox
+    from effactor.actors._spawn_options import Props
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.turns.current_task import Steps
+    from effactor_interpreters.runtime.turns.turn import Driver
+
+
+class Routing(Protocol):
+    """Lets several cells, the routees, handle the messages of one actor. See `Router`."""
+
+    @property
+    def routees(self) -> Collection[Cell]:
+        """The cells that handle the messages."""
+        ...
+
+    @property
+    def busy(self) -> Sequence[Cell]:
+        """The routees that handle something."""
+        ...
+
+    @property
+    def free(self) -> bool:
+        """Whether a routee can take a message now."""
+        ...
+
+    @property
+    def is_resting(self) -> bool:
+        """Whether the actor waits for its handlers before a restart."""
+        ...
+
+    @property
+    def at_once(self) -> int | None:
+        """How many messages it handles at the same time, at most; None for no limit."""
+        ...
+
+    @property
+    def behavior(self) -> Behavior:
+        """The handlers of the routees."""
+        ...
+
+    def contexts(self) -> list[Context]:
+        """List the context variables of the routees, and those that their handlers copy."""
+        ...
+
+    def taken(self) -> Cell:
+        """Return an idle routee, which handles a message from now on."""
+        ...
+
+    def share(self) -> None:
+        """Let idle routees take messages from the mailbox."""
+
+    def hand(self, item: Any) -> None:
+        """Let an idle routee handle an item of the mailbox."""
+
+    def needs(self, message: Any) -> bool:
+        """Tell whether a handler that runs while the actor stops may be waiting for a message."""
+        ...
+
+    def messages_arrived_while_busy(self) -> None:
+        """Learn that messages arrive while the actor itself is busy."""
+
+    def link(self) -> Link | None:
+        """Return a link to the routee that must take the next message, if there is only one."""
+
+    def when_quiet(self, reply: Any) -> None:
+        """Settle *reply* when no handler runs any more."""
+
+    def begin(self) -> Steps[None]:
+        """Start the routees that are actors."""
+        ...
+
+    def rest(self) -> Steps[None]:
+        """Wait until no handler runs."""
+        ...
+
+    def retire(self) -> None:
+        """Learn that the instance ends, and that another one takes its place."""
+
+    def end(self, mode: str, reason: str) -> Steps[None]:
+        """Let the handlers end, because the actor stops."""
+        ...
+
+    def cut_off(self) -> Sequence[tuple[Cell, Driver]]:
+        """End the routees as a power cut would; return those that had a handler, and its driver."""
+        ...
+
+
+class StopRule(Protocol):
+    """Stops an actor as its `stop_policy` says. See `Policy`."""
+
+    def begin(self, cell: Cell) -> None:
+        """Learn that the actor may receive messages from now on."""
+
+    def ends_with(self, message: Any) -> bool:
+        """Tell whether the actor stops when it has handled this message."""
+        ...
+
+    def handled(self, cell: Cell, message: Any) -> None:
+        """Learn that the actor has handled a message."""
+
+    def end(self) -> None:
+        """Learn that the actor stops."""
+
+
+class VirtualLife(Protocol):
+    """What outlives the incarnations of a virtual actor. See `Activation`."""
+
+    @property
+    def cell(self) -> Cell:
+        """The latest incarnation."""
+        ...
+
+    @property
+    def pending_count(self) -> int:
+        """How many messages wait for the next incarnation."""
+        ...
+
+    def takes(self, cell: Cell, item: Any) -> bool:
+        """Keep an item that an incarnation refuses for the next one; return whether it did."""
+        ...
+
+    def forget_canceled_asks(self) -> None:
+        """Forget the asks for the next incarnation whose senders have left."""
+
+    def is_owner(self) -> bool:
+        """Tell whether no other process may have started the actor meanwhile."""
+        ...
+
+    def arriving(self) -> Steps[None]:
+        """Register the actor, before `on_started`."""
+        ...
+
+    def failed(self, error: BaseException) -> None:
+        """Learn that `on_started` has raised."""
+
+    def leaving(self) -> Steps[None]:
+        """Unregister the actor, after `on_stopped`."""
+        ...
+
+
+class Threads(Protocol):
+    """Runs `def` handlers in threads. See `Dispatcher`."""
+
+    async def run(
+        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
+    ) -> Any:
+        """Run a handler in a thread, and return what it returns."""
+
+
+class StoredState(Protocol):
+    """The state of a persistent actor in its store. See `Persistence`."""
+
+    async def restore(self) -> object:
+        """Give the actor its stored state, if there is one."""
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Configuration:
+    """What a configured cell has beside its cold state."""
+
+    props: Props  # what its spawn asked for
+    persistence: StoredState | None = None  # stores the state of a persistent actor
+    has_limits: bool = False  # whether messages grow too old, or one may be its last
+    is_bare: bool = False  # whether no setting looks at envelopes
+    inbox: Inbox | None = None  # where its messages wait, if its mailbox has rules
+    time_to_live: float | None = None  # seconds that a message may wait, unless its sender says
+    middlewares: tuple[Middleware, ...] = ()  # the outermost first
+    # The `next_fn` of the outermost middleware. The pipeline makes it for the first message.
+    inner_chain: Next | None = None
+    policy: StopRule | None = None  # when it stops by itself
+    dispatcher: Threads | None = None  # where `def` handlers run, if in threads
+    router: Routing | None = None  # lets several cells handle its messages at once
+    knows_object: bool = False  # whether a host has told its stop policy and subscriptions
+    activation: VirtualLife | None = (
+        None  # starts a virtual actor, and takes the messages that it leaves
+    )
+
+    def __post_init__(self) -> None:
+        mailbox = self.props.mailbox
+        if mailbox is not None:
+            self.inbox = mailbox.open()
+            self.time_to_live = mailbox.time_to_live
+        self.middlewares = self.props.middlewares or ()
+
+    def add_middleware(self, middleware: Middleware) -> None:
+        """Add a middleware as the innermost one, before the actor has started."""
+        self.middlewares = (*self.middlewares, middleware)
+        self.settle()
+
+    def settle(self) -> None:
+        """Find out what its messages need, when a setting was added."""
+        self.has_limits = self.time_to_live is not None or self.policy is not None
+        self.is_bare = not (self.has_limits or self.dispatcher or self.middlewares)

@@ -1,0 +1,97 @@
+"""What a handler's result or exception means: a reply, work still to be done, a failure, a defect.
+
+An exception means different things to the sender, to an asking program and to supervision.
+"""
+
+from __future__ import annotations
+
+import types
+from asyncio import CancelledError, Future
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._message import declared
+from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
+from effactor.programs._program import Program
+from effactor.traces._record import brief
+from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.outcomes import FATAL
+from effactor_interpreters.runtime.turns.turn import RUNNING
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+# Of type Any: type checkers do not know that a coroutine may `yield from` another.
+COROUTINE: Final[Any] = types.CoroutineType
+"""What an `async def` handler returns."""
+
+GENERATOR: Final[Any] = types.AsyncGeneratorType
+"""What a handler must be, and not return."""
+
+WORK: Final[Any] = (Program, COROUTINE, Future, GENERATOR)
+"""What a handler may return instead of its reply, and what only looks like it."""
+
+
+def as_raised(target: Cell, message: Any, error: BaseException) -> BaseException:
+    """Return what a sender may see raised for what a handler raised.
+
+    That is the error itself, but for some: a CancelledError would look as if the sender were
+    cancelled, a StopIteration cannot be raised in a coroutine, a GeneratorExit would look as if it
+    were closed, and where no guard holds the message is unhandled.
+    """
+    if isinstance(error, CancelledError):
+        return HandlerFailed(target.full_path, message, error)
+    if isinstance(error, NoGuardHolds):
+        return Unhandled(target.full_path, message, target.behavior.names)
+    if isinstance(error, StopIteration | GeneratorExit):
+        name = type(error).__name__
+        stopped = RuntimeError(f"a handler of {target.full_path} raised {name}")
+        stopped.__cause__ = error
+        return stopped
+    return error
+
+
+def is_closed(cell: Cell, error: BaseException) -> bool:
+    """Tell whether an error is the GeneratorExit of closing a handler, and not one of its own."""
+    # What is closed does not run meanwhile.
+    return isinstance(error, GeneratorExit) and cell.state != RUNNING
+
+
+def is_fatal(cell: Cell, error: BaseException) -> bool:
+    """Tell whether an exception is for the process, or for the frame where it was caught."""
+    if isinstance(error, GeneratorExit):
+        return is_closed(cell, error)
+    return isinstance(error, FATAL)
+
+
+def is_declared(message: object, error: BaseException) -> bool:
+    """Tell whether an exception is a reply that its message declares."""
+    failures = declared(type(message)).failures
+    return is_one_of(error.error if isinstance(error, Failed) else error, failures)
+
+
+def is_unhandled(target: Cell, message: object, error: BaseException) -> bool:
+    """Tell whether an exception says that no handler of this actor takes this message.
+
+    The `Unhandled` of another ask, which a handler let through, does not say so.
+    """
+    return (
+        type(error) is Unhandled and error.message is message and error.target == target.full_path
+    )
+
+
+def note_handling(cell: Cell, message: Any, error: BaseException) -> None:
+    """Note on what a handler raised whose handler it was, and of which message."""
+    note(error, f"in {cell.full_path}: handling {brief(message)}")
+
+
+def as_failure(target: Cell, message: Any, error: BaseException) -> Any:
+    """Return what an asking program fails with after a handler raised."""
+    if is_declared(message, error):
+        return error.error if type(error) is Failed else error
+    if isinstance(error, HandlerFailed) and isinstance(error.cause, CancelledError):
+        return error  # of this very handler: see `as_raised`
+    if is_unhandled(target, message, error):
+        return error  # there was no handler
+    return HandlerFailed(target.full_path, message, error)

@@ -1,0 +1,63 @@
+"""Errors for code that uses a system outside of its event loop."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.system import System
+
+
+def elsewhere(who: str, what: str = "") -> RuntimeError:
+    """Make the error of something that belongs to a loop, and was done in another place.
+
+    *who* runs on the loop; *what* is the function that was called, if that says more.
+    """
+    where = f"{what}: " if what else ""
+    return RuntimeError(
+        f"{where}{who} runs on another event loop; in this thread, call "
+        "ref.tell_threadsafe(message) or ref.ask_threadsafe(message), and "
+        "asyncio.run_coroutine_threadsafe(coroutine, loop) for everything else; a handler in a "
+        "thread can also return a program or a coroutine, which then runs on the event loop"
+    )
+
+
+def check_here(system: System, what: str) -> None:
+    """Refuse calls that are allowed only on the event loop of the system.
+
+    A system that has not started has no event loop yet.
+
+    Raises:
+        RuntimeError: In another thread, in another event loop, and in a handler that a
+            dispatcher runs.
+    """
+    if system.loop is not None and not system.world.is_here():
+        raise elsewhere(f"the actor system {system.name!r}", what)
+
+
+def no_loop_here(system: System) -> str:
+    """Say why a system cannot be used where no event loop runs."""
+    if system.loop is None:
+        return (
+            f"the actor system {system.name!r} needs a running event loop; use it in a "
+            "coroutine, such as the one that asyncio.run runs"
+        )
+    if system.loop.is_closed():
+        return another_loop(system)
+    return (
+        f"the actor system {system.name!r} runs on the thread of its event loop, and this is "
+        "another thread; call ref.tell_threadsafe or ref.ask_threadsafe"
+    )
+
+
+def another_loop(system: System) -> str:
+    """Say why a system cannot be used on the event loop that runs here."""
+    if system.loop.is_closed():
+        return (
+            f"the event loop of the actor system {system.name!r} is closed, and the system "
+            "stopped with it; create a new ActorSystem in each event loop"
+        )
+    return (
+        f"the actor system {system.name!r} belongs to another event loop; call "
+        "ref.tell_threadsafe or ref.ask_threadsafe, or create a system for each loop"
+    )

@@ -1,0 +1,386 @@
+"""Reply objects: through them a sender gets the reply to its ask, or the error.
+
+`Reply` has those methods of asyncio's Future that the runtime needs to settle one. So a future is a
+reply object too: tasks outside of actors wait for one. A handler needs no future and no turn of the
+loop: its coroutine yields a `Wait` to its own cell. A program waits with a `FiberWait`.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final
+
+from typing_extensions import override
+
+from effactor.errors import ActorStopped
+from effactor_interpreters.runtime.state.handler_outcomes import as_failure
+from effactor_interpreters.runtime.turns.current_task import coroutine
+from effactor_interpreters.runtime.turns.turn import Pause
+
+if TYPE_CHECKING:
+    from asyncio import Future
+    from collections.abc import Callable, Generator
+
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.world import Timer
+
+
+class Phase(str):
+    """Stands for a message where an actor waits for something else of another."""
+
+    __slots__ = ()
+
+
+START_OF: Final = Phase("its start")
+END_OF: Final = Phase("its end")
+TAKING: Final = Phase("the request for the next item")
+ROOM_OF: Final = Phase("room in its mailbox")
+
+
+class Reply(Protocol):
+    """Where the reply of an ask goes: a future, a `Wait`, a `FiberWait`, a stream, and so on."""
+
+    def done(self) -> bool:
+        """Tell whether it is settled, or the sender has stopped waiting."""
+        ...
+
+    def set_result(self, value: Any, /) -> object:
+        """Settle with a reply."""
+
+    def set_exception(self, error: BaseException, /) -> object:
+        """Settle with the reason why there is no reply."""
+
+
+class Link(Protocol):
+    """An ask that is waited for, as one link of a chain of such asks."""
+
+    target: Cell
+    message: Any
+    # The last actor of the chain when it was last followed, and the number of asks that had been
+    # settled by then: another number, and it says nothing.
+    end: tuple[Cell, int] | None
+
+
+class Wait(Pause):
+    """What a handler's coroutine yields to its own cell while it waits. It may be a `Link`."""
+
+    __slots__ = ("end", "error", "message", "target", "timer", "value")
+
+    def __init__(self, target: Cell | None, message: Any) -> None:
+        self.cell = None
+        self.target: Cell | None = target
+        self.message: Any = message
+        self.timer: Timer | None = None
+        self.end: tuple[Cell, int] | None = None
+        self.value: Any = None
+        self.error: BaseException | None = None
+        self.finished = False
+
+    def done(self) -> bool:
+        """Tell whether it is settled."""
+        return self.finished
+
+    def set_result(self, value: Any) -> None:
+        """Settle with a reply."""
+        self.value = value
+        self._finish()
+
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with an exception."""
+        self.error = error
+        self._finish()
+
+    def _finish(self) -> None:
+        self.finished = True
+        if self.target is not None:
+            self.target.system.settled += 1
+        if self.timer is not None:
+            self.timer.cancel()
+        if self.cell is not None:
+            self.cell.resume()
+
+    @override
+    def cancel(self, msg: Any = None) -> bool:
+        """Settle by raising CancelledError in the waiting handler."""
+        if self.finished:
+            return False
+        self.set_exception(CancelledError() if msg is None else CancelledError(msg))
+        if self.target is not None:
+            self.target.system.world.asker_left(self.target)
+        return True
+
+    def link(self) -> Link | None:
+        """Return the ask without whose reply the waiter can never go on, if there is one."""
+        if self.target is None or self.timer is not None or self.finished:
+            return None
+        return cast("Link", self)
+
+    def describe(self) -> str:
+        """Say what is waited for."""
+        if self.target is None:
+            return str(self.message)
+        return f"{self.target.full_path} ({subject(self.message)})"
+
+
+class ProgramWait(Wait):
+    """Waits for the end of a program that the handler runs."""
+
+    __slots__ = ("fiber",)
+
+    def __init__(self, fiber: Fiber) -> None:
+        super().__init__(None, "a program")
+        self.fiber: Fiber = fiber
+        fiber.on_end = self.set_result
+
+    @override
+    def cancel(self, msg: Any = None) -> bool:
+        """Interrupt the program; the wait ends when its finalisers have run."""
+        if self.finished:
+            return False
+        self.fiber.interrupt()
+        return True
+
+    @override
+    def link(self) -> Link | None:
+        """Return the ask that the program waits for."""
+        link = getattr(self.fiber.pending, "link", None)
+        found: Link | None = None if link is None else link()
+        return found
+
+    @override
+    def describe(self) -> str:
+        """Say what the program waits for."""
+        pending = self.fiber.pending
+        return "a program that is ready to continue" if pending is None else pending.describe()
+
+
+@coroutine
+def wait_for(wait: Wait) -> Generator[Wait, None, Any]:
+    """Wait in a handler's coroutine until *wait* is settled: return its value, or raise."""
+    while not wait.finished:
+        yield wait
+    if wait.error is not None:
+        try:
+            raise wait.error
+        finally:
+            wait.error = None  # breaks the cycle of exception, traceback and frame
+    return wait.value
+
+
+async def outcome(reply: Any) -> Any:
+    """Wait in a coroutine for a reply, whatever kind it is."""
+    return await (wait_for(reply) if isinstance(reply, Wait) else reply)
+
+
+class FiberWait:
+    """The reply that a program's operation waits for. It is a `Link`."""
+
+    __slots__ = ("end", "fiber", "message", "target", "timer")
+
+    def __init__(self, fiber: Fiber, target: Cell, message: Any) -> None:
+        self.fiber: Fiber | None = fiber
+        self.target: Cell = target
+        self.message: Any = message
+        self.timer: Timer | None = None
+        self.end: tuple[Cell, int] | None = None
+
+    @property
+    def time_limit(self) -> float | None:
+        """When the asking program's deadline is over, on the loop's clock; None if it has none."""
+        return None if self.fiber is None else self.fiber.time_limit
+
+    def done(self) -> bool:
+        """Tell whether it is settled, or the sender has stopped waiting."""
+        return self.fiber is None
+
+    def _take(self) -> Fiber | None:
+        fiber, self.fiber = self.fiber, None
+        self.target.system.settled += 1
+        if self.timer is not None:
+            self.timer.cancel()
+        return fiber
+
+    def set_result(self, value: Any) -> None:
+        """Settle with a reply."""
+        fiber = self._take()
+        if fiber is not None:
+            fiber.resume(value)
+
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with a reason why there is no reply."""
+        fiber = self._take()
+        if fiber is not None:
+            fiber.resume_failed(error)
+
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what the handler raised."""
+        fiber = self._take()
+        if fiber is not None:
+            fiber.resume_failed(as_failure(self.target, self.message, error))
+
+    def cancel(self, msg: Any = None) -> bool:
+        """Withdraw."""
+        return self.fiber is not None and self.cancel_wait()
+
+    def cancel_wait(self) -> bool:
+        """Forget the fiber: it no longer wants the reply."""
+        self._take()
+        self.target.system.world.asker_left(self.target)
+        return True
+
+    def link(self) -> Link | None:
+        """Return the ask without whose reply the program can never go on, if it is one."""
+        return None if self.timer is not None or self.fiber is None else self
+
+    def describe(self) -> str:
+        """Say what is waited for."""
+        return f"{self.target.full_path} ({subject(self.message)})"
+
+
+class RoomWait(FiberWait):
+    """Waits for room in a mailbox; if its actor stops first, that is a defect of the waiter."""
+
+    @override
+    def set_exception(self, error: BaseException) -> None:
+        """Settle with the reason why there will be none."""
+        fiber = self._take()
+        if fiber is not None:
+            fiber.resume_died(error)
+
+
+class LifecycleWait(FiberWait):
+    """Waits for an actor's start or end: what its hooks raise is a defect of the waiter."""
+
+    @override
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what `on_started` raised."""
+        fiber = self._take()
+        if fiber is not None:
+            fiber.resume_died(error)
+
+
+def subject(about: Any) -> str:
+    """Say what an actor waits for from another: the reply to a message, or a `Phase`."""
+    return about if isinstance(about, Phase) else type(about).__name__
+
+
+def redirect(reply: Reply, target: Cell) -> None:
+    """Let a sender wait for another actor than the one it asked, which has taken its place."""
+    if isinstance(reply, Wait | FiberWait):
+        reply.target, reply.end = target, None
+    elif (moved := getattr(reply, "redirect", None)) is not None:
+        moved(target)
+
+
+def time_limit_of(reply: Reply | None) -> float | None:
+    """Return the deadline of the waiter for *reply*, on the loop's clock."""
+    limit: float | None = getattr(reply, "time_limit", None)
+    return limit
+
+
+def settle(reply: Reply | None, value: Any = None) -> None:
+    """Settle *reply* with a value, if somebody still waits for it."""
+    if reply is not None and not reply.done():
+        reply.set_result(value)
+
+
+def reject(reply: Reply, error: BaseException) -> None:
+    """Settle *reply* with the reason why there is none, if somebody still waits for it."""
+    if not reply.done():
+        reply.set_exception(error)
+
+
+def handler_failed(reply: Reply, error: BaseException) -> None:
+    """Settle *reply* with what a handler raised, if somebody still waits for it."""
+    if not reply.done():
+        getattr(reply, "handler_failed", reply.set_exception)(error)
+
+
+def handler_ended(cell: Cell, message: Any, reply: Reply | None, why: str) -> None:
+    """Settle *reply*, if somebody waits for it: the handler of its message was ended."""
+    if reply is not None and not reply.done():
+        reply.set_exception(ActorStopped(cell.full_path, message, why, delivered=True))
+
+
+def _never() -> bool:
+    return False
+
+
+def _ignore(_error: BaseException) -> None:
+    """Do nothing: no sender waits for the reply."""
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Callback:
+    """Calls a function when it is settled: a reply for which no sender waits."""
+
+    set_result: Callable[[Any], object]
+    done: Callable[[], bool] = _never  # whether it is of no interest any more
+    set_exception: Callable[[BaseException], object] = _ignore
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class EndCallback:
+    """Calls a function of a library that has taken an actor for a task, when the actor ends."""
+
+    cell: Cell
+    function: Callable[[Any], object]
+    context: Any
+
+    def done(self) -> bool:
+        """Tell whether it is of no interest any more."""
+        return False
+
+    def set_result(self, _result: object) -> None:
+        """Call the function in the loop's next turn, as a task does."""
+        self.cell.system.loop.call_soon(self.function, self.cell, context=self.context)
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class _Links:
+    """Takes the place of a reply's timer, if there is more to undo when the reply is settled."""
+
+    _undo: Callable[[], object]
+    _timer: Timer | None
+
+    def cancel(self) -> None:
+        self._undo()
+        if self._timer is not None:
+            self._timer.cancel()
+
+
+def when_settled(reply: Any, undo: Any) -> None:
+    """Call *undo* when *reply* is settled."""
+    if isinstance(reply, Wait | FiberWait):
+        reply.timer = _Links(undo, reply.timer)
+    else:
+        future: Future[Any] = reply
+        future.add_done_callback(lambda _: undo())
+
+
+def new_reply(
+    cell: Cell,
+    message: Any,
+    fiber: Fiber | None,
+    for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait,
+    for_handler: Callable[[Cell, Any], Any] = Wait,
+) -> Any:
+    """Make what somebody waits for: a program, which begins to wait, or the coroutine that runs.
+
+    *message* may be a `Phase`. *for_program* and *for_handler* make it, if one of these waits.
+    """
+    if fiber is not None:
+        reply = for_program(fiber, cell, message)
+        # Before the message is sent: its refusal may settle the reply at once.
+        fiber.wait(reply)
+        return reply
+    if cell.system.current_cell() is not None:
+        return for_handler(cell, message)
+    if cell.system.world.inline or type(message) is Phase:
+        return cell.system.loop.create_future()
+    # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
+    return cell.system.world.promise(cell)

@@ -1,0 +1,157 @@
+"""System messages: start, stop, failure and restart, which the runtime puts into mailboxes.
+
+They travel like users' messages. So the mailbox decides the order of both, and the simulator
+explores it. What each one does stands in `system.reactions`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.actors._message import Terminated
+from effactor_interpreters.runtime.state.cell_extras import asked_to_stop, instance_of
+
+if TYPE_CHECKING:
+    from effactor.actors._ref import ActorRef, HowToStop
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+class SystemMessage:
+    """A mailbox item for the runtime itself, and not for a handler.
+
+    Attributes:
+        waits_for_messages: Whether it waits for all earlier messages, in any order.
+        carries_message: Whether `about` is a user's message, which may become a dead letter.
+    """
+
+    __slots__ = ()
+
+    waits_for_messages: bool = False
+    carries_message: bool = False
+
+    @property
+    def about(self) -> Any:
+        """The message that is being handled: this object, if a subclass says nothing else."""
+        return self
+
+
+@final
+class Start(SystemMessage):
+    """Run `on_started`, before any message."""
+
+    @override
+    def __repr__(self) -> str:
+        return "start"
+
+
+START = Start()
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class StopRequest(SystemMessage):
+    """Stop the actor."""
+
+    mode: HowToStop  # how much to finish first
+    by: str  # path of the actor that requested it, or "" for code outside of actors
+    why: str = ""  # in words, if `by` is not all
+
+    @property
+    def reason(self) -> str:
+        """Why the actor stops, in words."""
+        return self.why or asked_to_stop(self.by)
+
+    @override
+    def __repr__(self) -> str:
+        return "stop" if self.mode == "graceful" else f"stop ({self.mode})"
+
+
+@final
+class EndWork(StopRequest):
+    """End what the actor handles, and refuse what waits; it stops later, when it is its turn."""
+
+
+def unwanted() -> StopRequest:
+    """Make the stop of an actor whose spawner was interrupted before it had started."""
+    return StopRequest("now", "", "its spawn was interrupted")
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Failure(SystemMessage):
+    """Let supervision deal with what a handler, or a child, raised.
+
+    By the time this is handled the instance that failed may have been replaced, because of another
+    failure: then nothing is left to do.
+    """
+
+    error: BaseException
+    message: Any  # what was being handled; None if it was a child that failed
+    instance: int  # the number of the one that failed
+
+    def is_over(self, cell: Cell) -> bool:
+        """Tell whether the instance that this is about has been replaced."""
+        return self.instance != instance_of(cell)
+
+    @override
+    def __repr__(self) -> str:
+        return f"failure {quoted(self.error)}"
+
+
+IfRestartFails: TypeAlias = Literal["supervise", "wait", "stop"]
+"""The failure is supervised like any other; the next message tries again; or the actor stops."""
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Restart(Failure):
+    """Restart with a sibling, as the strategy of their supervisor has decided."""
+
+    delay: float  # seconds between the old instance and the new one
+    if_it_fails: IfRestartFails
+
+    @override
+    def __repr__(self) -> str:
+        return f"restart after {quoted(self.error)}"
+
+
+class Probe(SystemMessage):
+    """Does nothing: its reply says that the messages before it have been handled."""
+
+    @override
+    def __repr__(self) -> str:
+        return "probe"
+
+
+PROBE = Probe()
+
+
+class DeathNotice(SystemMessage):
+    """Tells a watcher that an actor has stopped, unless it has taken its watch back."""
+
+    def __init__(self, watcher: Cell, ref: ActorRef[Any], watched: Cell | None) -> None:
+        self.watcher: Cell = watcher
+        self.ref: ActorRef[Any] = ref  # as it was given to watch
+        self.watched: Cell | None = watched
+        self.key: ActorRef[Any] = ref if watched is None else watched.ref
+        self.reason: str = ""  # why the actor stopped, in words
+
+    @property
+    def source(self) -> str:
+        """Path of the actor that has stopped: it is the sender."""
+        return self.key.path
+
+    @property
+    @override
+    def about(self) -> Any:
+        return Terminated(self.ref, self.reason)
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether the watcher still runs and watches."""
+        return self.watcher.extras.watching.get(self.key) is self
+
+    @override
+    def __repr__(self) -> str:
+        return quoted(self.about)

@@ -1,0 +1,106 @@
+"""`TimeSlice`: decides whether there is time to handle an ask on its sender's stack.
+
+Such an ask does not return to the event loop. Without a limit, a task that keeps asking, or
+thousands of tasks that are ready together, would keep timers and sockets waiting.
+
+A slice has `SECONDS` for asks. The time from a task's first ask to the end of its latest one
+counts. The time between two tasks does not: the loop would have run both in this turn anyway. When
+a slice is used up, the next one begins only if the loop has had a turn since it began. Until then,
+asks go through the run queue.
+
+Invariants:
+
+* A task's first ask is refused only if asks have used a whole slice since the loop's last turn.
+* Between two turns of the loop, asks get one slice, and a short rest of the one before.
+* Only code on the loop gets time. Other threads and loops take the slow path, which refuses them.
+
+Rejected:
+
+* A callback in each turn of the loop to end the slice. It costs more than the ask of a request.
+* Counting asks, and reading the clock at each sixteenth. Sixteen slow handlers overrun a slice.
+* A small share of time for each task. Nothing then bounds the sum, with eager tasks least of all.
+"""
+
+from __future__ import annotations
+
+from asyncio import Future, _get_running_loop  # pyright: ignore[reportPrivateUsage]
+from contextvars import Context
+from threading import get_ident
+from typing import TYPE_CHECKING, Final, final
+from weakref import ref
+
+from effactor_interpreters.runtime.turns.current_task import current_tasks
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
+    from collections.abc import Callable
+
+SECONDS: Final = 0.008
+"""The length of a slice."""
+
+_CARRIED_OVER: Final = 0.0005
+"""Seconds of a slice that may still be used after a turn of the loop. So a request with one ask
+seldom needs a new slice, and the callback that ends it."""
+
+
+def _no_time() -> float:
+    return 0.0
+
+
+@final
+class TimeSlice:
+    """The time that asks on their senders' stacks may still take. It has none until `enable`.
+
+    Attributes:
+        clock: Returns seconds. It is constant while there is no slice, and then costs nothing.
+        now: When the latest turn of a cell ended, or the present task began to ask.
+    """
+
+    __slots__ = ("_asker", "_awaits_loop", "_deadline", "_loop", "_thread", "clock", "now")
+
+    def __init__(self) -> None:
+        self.clock: Callable[[], float] = _no_time
+        self.now: float = 0.0
+        self._deadline = 0.0
+        self._loop: AbstractEventLoop
+        self._thread: int | None = None
+        self._asker: Callable[[], object] = object  # returns the task that has asked last
+        self._awaits_loop = False  # whether the loop has had no turn since the slice began
+
+    def enable(self, loop: AbstractEventLoop, clock: Callable[[], float]) -> None:
+        """Give time to asks in the calling thread, in which *loop* runs."""
+        self._loop = loop
+        self._thread = get_ident()
+        self.clock = clock
+
+    def disable(self) -> None:
+        """Send all asks through the run queue from now on."""
+        self._thread = None
+
+    def has_time(self) -> bool:
+        """Tell whether an ask may be handled on its sender's stack now."""
+        if get_ident() != self._thread:
+            return False
+        task = current_tasks.get(self._loop)
+        if task is None and _get_running_loop() is not self._loop:
+            return False  # another loop runs in this thread
+        # A handler is no `Future`. It runs in the time of whoever has given its cell the turn.
+        if task is not self._asker() and isinstance(task, Future):
+            self._asker = ref(task)  # a task that has ended must not keep its result alive
+            now = self.clock()
+            self._deadline += now - self.now
+            self.now = now
+        return self.now < self._deadline or self._begin_next()
+
+    def _begin_next(self) -> bool:
+        if self._awaits_loop:
+            return False
+        self._awaits_loop = True
+        self._loop.call_soon(self._loop_had_a_turn, context=Context())
+        self.now = self.clock()
+        self._deadline = self.now + SECONDS
+        return True
+
+    def _loop_had_a_turn(self) -> None:
+        self._deadline = min(self._deadline, self.now + _CARRIED_OVER)
+        self._awaits_loop = False
