@@ -226,7 +226,11 @@ async def find_a_child(scene: Scene) -> Step:
 @table.row("`context.traverse`", "children", for_each=True)
 async def traverse_children(scene: Scene) -> Step:
     parent = await scene.system.spawn(Puppet)
-    return lambda: parent.ask(Inside(lambda context: context.traverse(range(scene.size), Puppet)))
+
+    async def traverse(context: ActorContext) -> None:
+        await context.traverse(range(scene.size), Puppet)
+
+    return lambda: parent.ask(Inside(traverse))
 
 
 @table.row("`stop` of a parent", "children", for_each=True)
@@ -320,11 +324,11 @@ async def notify_watchers(scene: Scene) -> Step:
 @table.row("`join`, canceled", "joiners")
 async def cancel_a_join(scene: Scene) -> Step:
     ref = await scene.system.spawn(Puppet)
-    joiners = deque(scene.start(ref.join()) for _ in range(scene.size))
+    joiners = deque(scene.start_task(ref.join()) for _ in range(scene.size))
 
     async def step() -> None:
         joiners.popleft().cancel()
-        joiners.append(scene.start(ref.join()))
+        joiners.append(scene.start_task(ref.join()))
         await asyncio.sleep(0)
 
     return step
@@ -468,11 +472,11 @@ async def cancel_an_ask_for_the_next_activation(scene: Scene) -> Step:
     await registry.ask(SlowToStop, "one", 0)
     scene.start(registry.deactivate(SlowToStop, "one"))
     await scene.settle()
-    askers = deque(scene.start(registry.ask(SlowToStop, "one", 0)) for _ in range(scene.size))
+    askers = deque(scene.start_task(registry.ask(SlowToStop, "one", 0)) for _ in range(scene.size))
 
     async def step() -> None:
         askers.popleft().cancel()
-        askers.append(scene.start(registry.ask(SlowToStop, "one", 0)))
+        askers.append(scene.start_task(registry.ask(SlowToStop, "one", 0)))
         await asyncio.sleep(0)
 
     return step

@@ -64,12 +64,12 @@ async def handle_one_and_tell_one(scene: Scene, mailbox: Mailbox | None, waiting
 
 
 async def cancel_an_ask(scene: Scene, ref: ActorRef[Any], message: object = 0) -> Step:
-    askers = deque(scene.start(ref.ask(message)) for _ in range(scene.size))
+    askers = deque(scene.start_task(ref.ask(message)) for _ in range(scene.size))
 
     async def step() -> None:
         askers.rotate(7)  # in no particular order
         askers.pop().cancel()
-        askers.append(scene.start(ref.ask(message)))
+        askers.append(scene.start_task(ref.ask(message)))
         await asyncio.sleep(0)
 
     return step
@@ -143,12 +143,12 @@ async def tell_and_drop_the_oldest_by_priority(scene: Scene) -> Step:
 @table.row("`tell`, canceled", "waiting senders")
 async def cancel_a_tell(scene: Scene) -> Step:
     ref = await busy_actor(scene, MemoryMailbox(1))
-    senders = deque(scene.start(ref.tell(0)) for _ in range(scene.size))
+    senders = deque(scene.start_task(ref.tell(0)) for _ in range(scene.size))
 
     async def step() -> None:
         senders.rotate(7)  # in no particular order
         senders.pop().cancel()
-        senders.append(scene.start(ref.tell(0)))
+        senders.append(scene.start_task(ref.tell(0)))
         await asyncio.sleep(0)
 
     return step

@@ -93,8 +93,12 @@ class Scene:
         """Spawn an actor for each neighbor."""
         return [await self.system.spawn(Puppet) for _ in range(self.size)]
 
-    def start(self, work: Coroutine[Any, Any, object]) -> asyncio.Task[object]:
+    def start(self, work: Coroutine[Any, Any, object]) -> None:
         """Start a task, which is canceled when the scene ends."""
+        _ = self.start_task(work)
+
+    def start_task(self, work: Coroutine[Any, Any, object]) -> asyncio.Task[object]:
+        """Do as `start`, and return the task."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

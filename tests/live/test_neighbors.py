@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from unittest.mock import MagicMock
 
 import pytest
+from typing_extensions import override
 
 from benchmarks.neighbors import TABLES
 from benchmarks.neighbors.scenes import HOUR, Count, Inside, Operation, Puppet, Scene, Step
@@ -85,7 +86,8 @@ def test_another_thread_does_not_search_a_full_mailbox_for_each_message() -> Non
         looks = 0
 
         @property
-        def cancelled(self) -> bool:  # pyright: ignore[reportImplicitOverride]
+        @override
+        def cancelled(self) -> bool:
             Counting.looks += 1
             return False
 
@@ -185,7 +187,7 @@ def test_rest_for_one_does_not_visit_the_children_before_the_failed_one() -> Non
         pytest.fail("an unaffected child was visited")
 
     children = MagicMock()
-    children.__reversed__ = lambda _: children_from_the_end()
+    children.__reversed__ = MagicMock(return_value=children_from_the_end())
     assert RestForOneStrategy().affected("failed", children) == ["failed", "last"]
 
 
