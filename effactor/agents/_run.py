@@ -29,7 +29,7 @@ from effactor_interpreters.runtime.asking.reply_consumers import (
 )
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
-from effactor_interpreters.runtime.state.cell_extras import stopped_error
+from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome
 from effactor_interpreters.runtime.state.system import System
 

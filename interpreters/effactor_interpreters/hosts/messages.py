@@ -29,8 +29,8 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.state.runs import acting
-from effactor_interpreters.runtime.state.stash import limit_wait
 from effactor_interpreters.runtime.state.system_messages import StopRequest
+from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 from effactor_interpreters.runtime.system.context import Tick
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class MessageLink(CallLink):
         wishes = {
             "id": envelope.id if envelope.is_from_server else options and options.id,
             "correlation_id": envelope.correlation_id,
-            "headers": envelope.headers_to_go(),
+            "headers": envelope.outgoing_headers(),
             "priority": options and options.priority,
             "time_to_live": envelope.time_to_live if envelope.cell.is_elsewhere else None,
         }
@@ -155,7 +155,7 @@ class MessageLink(CallLink):
         answer.interrupt = partial(_interrupt, answer, envelope)
         with acting(sender or cell):  # so a system that shuts down lets it in
             self.system.world.deliver(cell, item_of(envelope, answer))
-        limit_wait(envelope, answer)
+        start_expiry_timer(envelope, answer)
         return answer
 
     def do_send(
@@ -258,7 +258,7 @@ class CellProxy(RemoteCell):
         self._target = target if target.incarnation is None else self.ref
 
     def _forward(self, envelope: MessageEnvelope) -> None:
-        reply, message = envelope.reply or envelope.under_way, envelope.message
+        reply, message = envelope.reply or envelope.remote_delivery, envelope.message
 
         def end(outcome: Outcome, value: Any) -> None:
             if reply.done():

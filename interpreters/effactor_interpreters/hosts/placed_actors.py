@@ -239,8 +239,8 @@ class ActorProxy(Actor[Any]):
         self._check_class(kind, front.configuration.props)
         cell.actor.__class__ = self._placement.proxy_class(kind)
         cell.adopt(self)
-        if not front.configuration.knows_object:
-            front.configuration.knows_object = True
+        if not front.configuration.has_host_settings:
+            front.configuration.has_host_settings = True
             front.configuration.policy = policy_of(cell, self._policy) or front.configuration.policy
             front.configuration.settle()
             front.configuration.is_bare = False

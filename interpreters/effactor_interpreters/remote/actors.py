@@ -218,7 +218,7 @@ class RemoteActors:
             Unencodable: If a told message cannot be encoded. An ask fails with this error.
         """
         is_ask = envelope.reply is not None
-        reply = envelope.reply if is_ask else envelope.under_way
+        reply = envelope.reply if is_ask else envelope.remote_delivery
         try:
             self._check_sendable(envelope)
             header, data = self._encode(envelope, may_move=resend is not None)

@@ -135,7 +135,7 @@ def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
         value = getattr(envelope.options, name, None)
         if value is not None:
             options[name] = value
-    headers = envelope.headers_to_go()
+    headers = envelope.outgoing_headers()
     if headers:
         options["headers"] = decode(write(headers, codec).data)
     return options

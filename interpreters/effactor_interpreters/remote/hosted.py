@@ -17,7 +17,7 @@ from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.state.stash import limit_wait
+from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -246,4 +246,4 @@ def _ask(cell: Cell, header: RequestHeader, reply: RemoteReply) -> None:
         limit = cell.system.time() + header.seconds
     envelope = MessageEnvelope(cell, reply.message, "ask", None, options, limit)
     cell.system.world.deliver(cell, item_of(envelope, reply))
-    limit_wait(envelope, reply)
+    start_expiry_timer(envelope, reply)

@@ -42,7 +42,7 @@ from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import find_cycle
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.cell_extras import stopped_error
+from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.handler_outcomes import is_declared
@@ -173,7 +173,7 @@ class Outbox:
             return False
         if self.is_closed:
             raise stopped_error(cell, message)
-        waiter = envelope.room if envelope.reply is None else envelope.reply
+        waiter = envelope.tell_waiter if envelope.reply is None else envelope.reply
         if waiter is None:  # nobody waits, as after `tell_nowait`
             return True
         if waiter.done():  # the sender has stopped waiting, which cancels the message
@@ -234,7 +234,7 @@ class MailboxConsumer(GroupConsumer):
         else:
             reply = self._remote_reply(message, key)
             envelope = self._new_envelope(message, key)
-        envelope.come_as(batch.id_of(number), batch.lease)
+        envelope.mark_from_server(batch.id_of(number), batch.lease)
         outcome = _MailboxReply(envelope, reply, is_local=request is not None)
         cell.system.world.deliver(cell, item_of(envelope, outcome))
         run_inline(cell)

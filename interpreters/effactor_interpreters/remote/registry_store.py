@@ -247,7 +247,7 @@ class RedisRegistryStore(RegistryStore):
                 await self.delete(name.key)
             return
         for envelope in waiting:
-            reply = envelope.under_way if envelope.reply is None else envelope.reply
+            reply = envelope.remote_delivery if envelope.reply is None else envelope.reply
             # A shutdown does not wait for an ask whose sender is no actor of this system, so that
             # is not passed on. If another process has sent it, the error hands it back.
             is_from_outside = envelope.reply is not None and envelope.sender_cell is None

@@ -30,7 +30,7 @@ from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
 from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED, Refusal, refuse
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, opened
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.mailbox import inbox_at_server
@@ -169,7 +169,7 @@ class Activation:
         What is sent to an incarnation after its end is refused as anywhere else: a ref names one
         incarnation.
         """
-        message, reply = opened(item)
+        message, reply = unpack_item(item)
         if message is START:
             return True  # it stops before it began
         is_last = cell.system.closing and not self._activations.stand_in  # in any process
@@ -282,7 +282,7 @@ class Activation:
         if reply is not None:
             handler_failed(reply, as_raised(self.cell, message, error))
             return
-        settle(item.under_way)
+        settle(item.remote_delivery)
         self._lost += 1
         reason = f"failed to start: {quoted(error)}"
         self.cell.system.dead_letter(message, self.cell.full_path, reason)
@@ -298,7 +298,7 @@ class Activation:
 
 def forward(cell: Any, envelope: MessageEnvelope) -> None:
     """Give an incarnation, or what stands for one elsewhere, what another one has refused."""
-    reply = envelope.under_way if envelope.reply is None else envelope.reply
+    reply = envelope.remote_delivery if envelope.reply is None else envelope.reply
     envelope.cell, envelope.handled_by, envelope.full = cell, cell, None
     if reply is not None:
         if reply.done():
@@ -307,7 +307,7 @@ def forward(cell: Any, envelope: MessageEnvelope) -> None:
     cell.accept(envelope)  # and not through the world: it is there already
     if envelope.reply is not None or cell.is_elsewhere:
         return
-    envelope.under_way, queue = None, cell.queue
+    envelope.remote_delivery, queue = None, cell.queue
     if envelope.full is None or queue is None:
         settle(reply)
     elif envelope.full is Full.WAIT:

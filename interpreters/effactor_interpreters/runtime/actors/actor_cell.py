@@ -50,9 +50,13 @@ from effactor_interpreters.runtime.handling.task_fallback import process_in_task
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import start_grace_period
 from effactor_interpreters.runtime.lifecycle.stopping import close, stop_cell, stop_idle, stopped
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.cell_extras import NO_MESSAGE, STASHED
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
-from effactor_interpreters.runtime.state.handler_outcomes import GENERATOR, WORK
+from effactor_interpreters.runtime.state.handler_outcomes import (
+    GENERATOR,
+    NO_MESSAGE,
+    STASHED,
+    WORK,
+)
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
 from effactor_interpreters.runtime.state.runs import acting
@@ -298,7 +302,7 @@ class ActorCell(Cell):
         system = self.system
         if self.state == STOPPED:
             if not system.world.direct:
-                system.world.found_closed(self)
+                system.world.record_found_closed(self)
             return
         check_here(system, "ref.join")
         await join(self)

@@ -262,7 +262,7 @@ class EphemeralAsk(Fiber):
         self._next = self._left
         stop_cell(cell, mode)
         if cell.state == STOPPED:
-            cell.system.world.found_closed(cell)
+            cell.system.world.record_found_closed(cell)
             return self._end(ending)
         if self.on_end is None:  # the sender does not wait yet
             self._next = self._told

@@ -26,12 +26,12 @@ from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.instance import new_instance
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
-from effactor_interpreters.runtime.state.cell_extras import why_stopped
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.mailbox import inbox_at_server
 from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
-from effactor_interpreters.runtime.state.system_messages import START, unwanted
+from effactor_interpreters.runtime.state.system_messages import START, stop_of_interrupted_spawn
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ async def start_cell(cell: Cell) -> None:
     except CancelledError:
         if cell.state != STOPPED:
             # The canceled caller gets no ref, so no other code could stop the actor.
-            cell.system.world.deliver(cell, unwanted(), urgent=True)
+            cell.system.world.deliver(cell, stop_of_interrupted_spawn(), urgent=True)
             await join(cell)
         raise
 
@@ -165,8 +165,8 @@ def _generated_name(system: System, parent: Cell | None, kind: type[Any], factor
         name = f"{getattr(worker, '__name__', 'Worker').strip('<>')}Pool"
     if parent is None:
         return system.number(name)
-    parent.extras.spawned += 1
-    return f"{name}#{parent.extras.spawned}"
+    parent.extras.unnamed_children += 1
+    return f"{name}#{parent.extras.unnamed_children}"
 
 
 def _has_options(factory: Any) -> bool:

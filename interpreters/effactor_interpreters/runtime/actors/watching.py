@@ -59,7 +59,7 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
         notice.reason = nobody(cell.system, ref, None).reason
         cell.system.world.deliver(cell, notice)
     elif watched.state == STOPPED:
-        cell.system.world.found_closed(watched)
+        cell.system.world.record_found_closed(watched)
         send_notice(notice, watched)
     else:
         watched.extras.watchers[cell] = notice

@@ -71,7 +71,7 @@ def _cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:
         if link is None or len(waiting) > len(cell.system.cells):
             return None
         if not isinstance(cell, Outsider):  # which handles no messages
-            cell.system.world.looked_at(cell)
+            cell.system.world.record_state_read(cell)
         waiting.append(_sentence(cell, link.target, link.message))
         full = full or link.message is ROOM_OF
         cell = link.target

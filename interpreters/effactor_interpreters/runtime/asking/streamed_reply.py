@@ -24,8 +24,8 @@ from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
-from effactor_interpreters.runtime.state.stash import limit_wait
 from effactor_interpreters.runtime.state.system import MAX_DEPTH
+from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 from effactor_interpreters.runtime.turns.turn import QUEUED, STOPPED
 
 if TYPE_CHECKING:
@@ -183,7 +183,7 @@ class Stream:
             # A consumer that crashes runs no `finally`, so it cannot close the stream.
             self.at_end.append(call_when_stopped(asker, lambda _: self.close(), self.done))
         self.cell.system.world.deliver(self.cell, item_of(envelope, self))
-        limit_wait(envelope, self)
+        start_expiry_timer(envelope, self)
         # Within the slice of time the first items are there without a turn of the loop. Streams
         # of streams take 15 levels of recursion each: only the outermost do it.
         if len(self.cell.system.pool) >= _SHALLOW:
@@ -225,7 +225,7 @@ class Stream:
         # The consumer left before it took the last items, so it did not get the error that follows
         # them. A deadlock is different: the consumer already got this error.
         if self.closed and not isinstance(error, Deadlock):
-            self.cell.system.world.failed(self.cell, self.envelope.message, error)
+            self.cell.system.world.report_failure(self.cell, self.envelope.message, error)
 
     def cancel(self, msg: Any = None) -> bool:
         """Leave the stream."""
@@ -250,7 +250,7 @@ class Stream:
             self.arrive(number, item)
             return
         source = system.current_cell() or self.cell
-        way = system.world.returning(
+        way = system.world.route_reply(
             Callback(partial(self.arrive, number), lambda: self.closed, self.close),
             source,
             "item",

@@ -21,11 +21,12 @@ from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.middleware import receive
 from effactor_interpreters.runtime.lifecycle.supervision import supervise
-from effactor_interpreters.runtime.state.cell_extras import STASHED, instance_of
+from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, item_of
 from effactor_interpreters.runtime.state.handler_outcomes import (
     COROUTINE,
+    STASHED,
     WORK,
     as_raised,
     is_declared,
@@ -39,7 +40,7 @@ from effactor_interpreters.runtime.state.replies import (
     settle,
     time_limit_of,
 )
-from effactor_interpreters.runtime.state.stash import keep
+from effactor_interpreters.runtime.state.stash import stash_message
 from effactor_interpreters.runtime.state.system import RESERVE
 from effactor_interpreters.runtime.state.system_messages import Failure, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
@@ -137,7 +138,7 @@ def _raised(cell: Cell, item: Any, reply: Reply | None, error: BaseException) ->
         note_handling(cell, message, failure)
         cell.front.fail_soon(Failure(failure, message, instance_of(cell.front)))
         if reply is not None and reply.done():  # its sender has left
-            cell.system.world.failed(cell, message, failure)
+            cell.system.world.report_failure(cell, message, failure)
         elif reply is not None:
             cell.system.make_ready(cell)  # it is supervised before its sender goes on
     return Raised(failure)
@@ -150,7 +151,7 @@ def conclude(cell: Cell, item: Any, reply: Reply, answer: object) -> None:
     elif type(answer) is Refusal:
         refuse(cell, item.message, reply, answer, item)
     elif answer is STASHED:
-        keep(cell, item, reply)
+        stash_message(cell, item, reply)
     else:
         settle(reply, answer)
 
@@ -201,14 +202,14 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                 if type(answer) not in PLAIN and isinstance(answer, WORK):  # pyright: ignore[reportUnknownArgumentType]
                     answer = yield from cell.finish(answer, message, time_limit_of(reply))
                     if answer is STASHED:
-                        keep(cell, message, reply)
+                        stash_message(cell, message, reply)
                         continue
             elif type(message) is MessageEnvelope:
                 envelope, message = message, message.message
                 answer = yield from receive(envelope, cell)
                 actor = cell.actor
                 if answer is STASHED:
-                    keep(cell, envelope, reply)
+                    stash_message(cell, envelope, reply)
                     continue
                 if type(answer) is Refusal:
                     refuse(cell, message, reply, answer, envelope)
@@ -219,7 +220,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                 answer = yield from react(cell, system_message)  # pyright: ignore[reportUnknownVariableType]
                 actor = cell.actor
                 if answer is STASHED:
-                    keep(cell, message, reply)
+                    stash_message(cell, message, reply)
                     continue
             elif cell.behavior.resolve(type(message)):  # pyright: ignore[reportUnknownArgumentType]
                 inbox.appendleft(item_of(message, reply))
@@ -258,7 +259,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             handler_failed(reply, failure)
         if not expected and cell.state != STOPPED:
             if not heard:  # sent with `tell`, or its sender has left
-                cell.system.world.failed(cell, message, failure)
+                cell.system.world.report_failure(cell, message, failure)
             yield from supervise(cell, failure, message)
             actor = cell.actor
         del failure  # breaks the cycle with this frame

@@ -24,11 +24,11 @@ from effactor.programs._call import current_key
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.spans import CurrentSpan
-from effactor_interpreters.runtime.state.cell_extras import STASHED
 from effactor_interpreters.runtime.state.dead_letters import Refusal
 from effactor_interpreters.runtime.state.envelope import ACTS_FOR, MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.state.handler_outcomes import (
     COROUTINE,
+    STASHED,
     WORK,
     is_closed,
     is_declared,
@@ -312,7 +312,7 @@ def _receive_within_limits(
     envelope: MessageEnvelope, cell: Cell, configuration: Configuration | None
 ) -> Steps[Any]:
     """Do the same for a message that may be withdrawn, or passes something on."""
-    error = envelope.withdrawn()
+    error = envelope.reason_to_skip()
     if error is not None:
         return Refusal(error)
     system = cell.system

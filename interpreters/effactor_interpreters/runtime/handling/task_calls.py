@@ -28,7 +28,7 @@ _LOG = logging.getLogger("effactor.program")
 
 @final
 @dataclass(eq=False, repr=False, slots=True)
-class Calling:
+class TaskCall:
     """What a fiber waits for while an awaitable runs in a task."""
 
     _fiber: Fiber
@@ -84,7 +84,7 @@ def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[
         # would be left unawaited by one that is cancelled before it begins.
         work = awaitable if iscoroutine(awaitable) else _await(awaitable)
         task = fiber.owner.system.loop.create_task(work)
-    calling = Calling(fiber, operation, task)
+    calling = TaskCall(fiber, operation, task)
     task.add_done_callback(calling.ended)
     return fiber.wait(calling)
 

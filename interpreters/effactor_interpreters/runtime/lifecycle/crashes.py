@@ -37,7 +37,7 @@ def crash(cell: Cell) -> list[Any]:
     return parked
 
 
-class Bystanders:
+class EndObservers:
     """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
 
     def __init__(self, cell: Cell) -> None:

@@ -20,7 +20,7 @@ _MANY: Final = 8
 def when_stopped(cell: Cell, reply: Reply) -> None:
     """Settle *reply* when the actor has stopped, or at once if it has."""
     if cell.state == STOPPED:
-        cell.system.world.found_closed(cell)
+        cell.system.world.record_found_closed(cell)
         reply.set_result(None)
     else:
         extras = cell.extras
@@ -29,7 +29,7 @@ def when_stopped(cell: Cell, reply: Reply) -> None:
             # the number has doubled, so its cost for each join is constant.
             extras.joiners = {each: None for each in extras.joiners if not each.done()}
             extras.joiners_kept = len(extras.joiners)
-        extras.joiners[cell.system.world.returning(reply, cell, "end")] = None
+        extras.joiners[cell.system.world.route_reply(reply, cell, "end")] = None
 
 
 def call_when_stopped(

@@ -46,9 +46,9 @@ from effactor.actors._supervision import When, check_shutdown_mode
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import leave_behind
 from effactor_interpreters.runtime.lifecycle.instance import activation_of
-from effactor_interpreters.runtime.lifecycle.shutdown_gate import Gate
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import ShutdownGate
 from effactor_interpreters.runtime.lifecycle.stopping import end_back_off, stop_idle
-from effactor_interpreters.runtime.state.cell_extras import is_busy
+from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
@@ -77,7 +77,7 @@ _MANNERS: Final[dict[ShutdownMode, HowToStop]] = {
 }
 
 
-class Phase(Enum):
+class ShutdownPhase(Enum):
     """How far the shutdown of a system has got."""
 
     RUNNING = "running"
@@ -118,7 +118,7 @@ class Shutdown(Part):
     """The end of one system."""
 
     def __init__(self, system: System) -> None:
-        self.phase: Phase = Phase.RUNNING
+        self.phase: ShutdownPhase = ShutdownPhase.RUNNING
         self._system = system
         self._mode: ShutdownMode = "drain"
         self._deadline: float | None = None
@@ -142,7 +142,7 @@ class Shutdown(Part):
         if system.loop is None:
             system.start_nothing_more()
             self._over()
-        if self.phase is Phase.CLOSED:
+        if self.phase is ShutdownPhase.CLOSED:
             return
         system.bind()
         waiting = waits_inside(system)
@@ -174,7 +174,7 @@ class Shutdown(Part):
             )
 
         def signalled(name: str) -> None:
-            urgent = self.phase is not Phase.RUNNING
+            urgent = self.phase is not ShutdownPhase.RUNNING
             how = "stops at once" if urgent else "shuts down; a second signal stops it at once"
             system.log.info("%s: the system %r %s", name, system.name, how)
             self._begin("now" if urgent else "drain", timeout)
@@ -189,7 +189,7 @@ class Shutdown(Part):
         """
         loop = self._system.loop
         deadline = None if timeout is None else loop.time() + timeout
-        while self.phase is Phase.RUNNING:
+        while self.phase is ShutdownPhase.RUNNING:
             holds: Any = when.condition()
             if isawaitable(holds):
                 holds = await holds
@@ -205,9 +205,9 @@ class Shutdown(Part):
 
     def _begin(self, mode: ShutdownMode, timeout: float | None) -> None:
         """Begin, or go on more urgently than so far; the earliest deadline counts."""
-        if self.phase is Phase.RUNNING and mode != "now":
+        if self.phase is ShutdownPhase.RUNNING and mode != "now":
             self._suspend_parts(timeout)
-        if self.phase is not Phase.SUSPENDING:
+        if self.phase is not ShutdownPhase.SUSPENDING:
             self._shut_down(mode, timeout)
             return
         deadline = math.inf if timeout is None else self._system.loop.time() + timeout
@@ -222,7 +222,7 @@ class Shutdown(Part):
         work = [each for each in offered if each is not None]
         if not work:
             return
-        self.phase = Phase.SUSPENDING
+        self.phase = ShutdownPhase.SUSPENDING
         loop: asyncio.AbstractEventLoop = self._system.loop
         task = loop.create_task(_await_all(work), context=Context())
         self._suspending = task  # the loop keeps only a weak reference
@@ -235,27 +235,29 @@ class Shutdown(Part):
             self._shut_down(mode, None if left == math.inf else left)
 
     def _shut_down(self, mode: ShutdownMode, timeout: float | None) -> None:
-        if self.phase is Phase.CLOSED:
+        if self.phase is ShutdownPhase.CLOSED:
             return
-        begins = self.phase in {Phase.RUNNING, Phase.SUSPENDING}
+        begins = self.phase in {ShutdownPhase.RUNNING, ShutdownPhase.SUSPENDING}
         if begins:
             self._close()
         if timeout is not None:
             self._limit(timeout)
         if _BY_URGENCY.index(mode) > _BY_URGENCY.index(self._mode):
             self._mode = mode
-            if self.phase is not Phase.KILLING:
+            if self.phase is not ShutdownPhase.KILLING:
                 self._stop(_MANNERS[mode])
         elif begins:
             self.advance()
 
     def _close(self) -> None:
         """Let nothing in any more, and interrupt the runs."""
-        self.phase = Phase.CLOSING
+        self.phase = ShutdownPhase.CLOSING
         system = self._system
         system.start_nothing_more()
         system.on_emptied = self.advance
-        system.world = cast("World", Gate(system))  # which does by name what it does not define
+        system.world = cast(
+            "World", ShutdownGate(system)
+        )  # which does by name what it does not define
         system.time_slice.disable()  # no ask is handled without passing the gate
         for cell in list(system.cells.values()):
             end_back_off(cell)
@@ -267,7 +269,9 @@ class Shutdown(Part):
 
     def _limit(self, timeout: float) -> None:
         at = self._system.loop.time() + timeout
-        if self.phase is Phase.KILLING or (self._deadline is not None and self._deadline <= at):
+        if self.phase is ShutdownPhase.KILLING or (
+            self._deadline is not None and self._deadline <= at
+        ):
             return
         self._deadline = at
         self._set_timer(timeout, self._kill, "deadline of shutdown")
@@ -280,23 +284,23 @@ class Shutdown(Part):
     def advance(self) -> None:
         """Go on as far as is possible: no run is left, or no actor."""
         system = self._system
-        if self.phase is Phase.CLOSING and not system.runs:
-            self.phase = Phase.DRAINING
+        if self.phase is ShutdownPhase.CLOSING and not system.runs:
+            self.phase = ShutdownPhase.DRAINING
             system.timers.end(None)
             system.world.when_quiet(system, self._at_rest)
-        stops = self.phase in {Phase.STOPPING, Phase.KILLING}
+        stops = self.phase in {ShutdownPhase.STOPPING, ShutdownPhase.KILLING}
         if stops and not system.runs and not system.cells:
             self._over()
 
     def _at_rest(self) -> None:
-        if self.phase is Phase.DRAINING:
+        if self.phase is ShutdownPhase.DRAINING:
             self._stop("graceful")
 
-    def _stop(self, manner: HowToStop, phase: Phase = Phase.STOPPING) -> None:
+    def _stop(self, manner: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
         """Tell the actors to stop, one group after the other."""
         self.phase = phase
         self._system.timers.end(None)
-        at_once = phase is Phase.KILLING or self._system.stops_together
+        at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
         if manner != "graceful" and not at_once:
             busy = [cell for cell in self._system.cells.values() if is_busy(cell)]
             self._request(iter(busy), EndWork(manner, self._by))
@@ -365,7 +369,7 @@ class Shutdown(Part):
         """Cancel all that still runs: the deadline is over."""
         self._system.out_of_time = True
         self._set_timer(GRACE, self._give_up, "grace of shutdown")
-        self._stop("now", Phase.KILLING)
+        self._stop("now", ShutdownPhase.KILLING)
 
     def _give_up(self) -> None:
         system = self._system
@@ -378,7 +382,7 @@ class Shutdown(Part):
         self._over()
 
     def _over(self) -> None:
-        self.phase = Phase.CLOSED
+        self.phase = ShutdownPhase.CLOSED
         self._system.is_closed = True
         for part in self._system.parts:
             part.closed()

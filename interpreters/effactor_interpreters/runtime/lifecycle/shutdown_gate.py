@@ -1,6 +1,6 @@
 """During a shutdown: refuse messages from outside, detect quiescence, close what hangs.
 
-`Gate` takes the place of the system's world when the shutdown begins, and looks at each sender.
+`ShutdownGate` replaces the system's world when the shutdown begins, and looks at each sender.
 A system that runs has its world itself, and pays nothing for this.
 
 Nothing is counted while messages flow. Instead each busy actor gets a probe, which it handles
@@ -23,9 +23,9 @@ from typing_extensions import override
 
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.state.cell_extras import is_busy
+from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, opened
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, unpack_item
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.runs import Run
 from effactor_interpreters.runtime.state.system_messages import PROBE, SystemMessage
@@ -47,7 +47,7 @@ _INSIDE: ContextVar[Any] = ContextVar("effactor_inside", default=None)
 class _GuardedMailbox(deque[Any]):
     """The mailbox of a plain actor that is busy: refs put messages straight into it."""
 
-    def __init__(self, cell: Cell, gate: Gate, items: Iterable[Any]) -> None:
+    def __init__(self, cell: Cell, gate: ShutdownGate, items: Iterable[Any]) -> None:
         super().__init__(items)
         self._cell = cell
         self._gate = gate
@@ -60,7 +60,7 @@ class _GuardedMailbox(deque[Any]):
                 self._cell.enqueue()
 
 
-class Gate:
+class ShutdownGate:
     """A world that delivers only what comes from within one system.
 
     Within are its actors, the tasks that their handlers start from now on, and the runs
@@ -77,7 +77,9 @@ class Gate:
         self.instant: bool = system.world.instant  # all stops pass the gate
         self._runs = dict(system.runs)
         self._marked_routers: set[Cell] = set()  # the cells whose routees count as inside
-        self.receivers: dict[Cell, None] = {}  # of the messages since `Rest` has last looked
+        self.receivers: dict[
+            Cell, None
+        ] = {}  # of the messages since `QuiescenceCheck` has last looked
         for cell in system.cells.values():
             if cell.state != IDLE or cell.own_router is not None:
                 self._take_in(cell)
@@ -89,13 +91,13 @@ class Gate:
     def deliver(self, cell: Cell, item: Any, *, urgent: bool = False) -> None:
         """Bring a mailbox item to a cell, or refuse it."""
         if self.lets_in(cell, item):
-            if cell.behavior.has_stopped or not isinstance(opened(item)[0], SystemMessage):
+            if cell.behavior.has_stopped or not isinstance(unpack_item(item)[0], SystemMessage):
                 self._take_in(cell)
             self._world.deliver(cell, item, urgent=urgent)
 
     def lets_in(self, cell: Cell, item: Any) -> bool:
         """Tell whether an item comes from within; refuse it if not."""
-        message, reply = opened(item)
+        message, reply = unpack_item(item)
         if type(message) is MessageEnvelope:
             message = message.message
         if isinstance(message, SystemMessage) or cell.closed:
@@ -137,7 +139,7 @@ class Gate:
                 context.run(_INSIDE.set, self._system)
 
 
-class Rest:
+class QuiescenceCheck:
     """Checks until the system is at rest."""
 
     def __init__(self, system: System, callback: Callable[[], None]) -> None:
@@ -167,7 +169,7 @@ class Rest:
         """List some busy actors. All actors are visited only if the likely ones are at rest."""
         likely = dict.fromkeys(self._busy)
         gate: object = self._system.world
-        if isinstance(gate, Gate):
+        if isinstance(gate, ShutdownGate):
             likely.update(gate.receivers)
             gate.receivers.clear()
         return [*filter(is_busy, likely)] or [*filter(is_busy, self._system.cells.values())]
@@ -209,5 +211,5 @@ def check_outside(system: System, what: str) -> None:
     *what* says in words what the system does no more.
     """
     gate: object = system.world
-    if isinstance(gate, Gate) and not gate.is_inside():
+    if isinstance(gate, ShutdownGate) and not gate.is_inside():
         raise ActorStopped(f"/{system.name}", None, f"{system.closing_words}; it {what}")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, final
 from effactor._quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.stopping import request_stop
-from effactor_interpreters.runtime.state.cell_extras import is_busy
+from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.turns.turn import STOPPED

@@ -8,9 +8,9 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
 from effactor.events import Stopped
-from effactor_interpreters.runtime.state.cell_extras import Closed, asked_to_stop
+from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox, asked_to_stop
 from effactor_interpreters.runtime.state.replies import settle
-from effactor_interpreters.runtime.state.stash import take, take_messages
+from effactor_interpreters.runtime.state.stash import take_stashed, take_user_messages
 from effactor_interpreters.runtime.state.system_messages import (
     DeathNotice,
     EndWork,
@@ -71,7 +71,7 @@ def stop_idle(cell: Cell, by: str | Cell | Run | None = None) -> bool:
     if by is None and not (is_outside and type(current_tasks.get(system.loop)) is Task):
         by = stopper(cell)
     why = asked_to_stop(by or "") if by is None or isinstance(by, str) else by
-    cell.mailbox = Closed(cell, why, world.clock())
+    cell.mailbox = ClosedMailbox(cell, why, world.clock())
     system.forget(cell)
     return True
 
@@ -88,14 +88,14 @@ def stopper(cell: Cell) -> str:
 def request_stop(cell: Cell, request: StopRequest) -> None:
     """Stop before all other messages: for the modes `current` and `now`."""
     mailbox = cell.mailbox
-    if type(mailbox) is Closed:
+    if type(mailbox) is ClosedMailbox:
         if request.mode == "now" and cell.state != STOPPED:
             _hurry(cell, request)
         return
     extras = cell.extras
     extras.ended = request.reason
     goes_on = type(request) is EndWork
-    leftovers = take_messages(cell) if goes_on else take(cell) + _emptied(mailbox)
+    leftovers = take_user_messages(cell) if goes_on else take_stashed(cell) + _emptied(mailbox)
     if mailbox is None:
         mailbox = cell.mailbox = deque()
     # First in the mailbox while the others are refused: that may lead to new messages.
@@ -138,17 +138,17 @@ def close(cell: Cell, reason: str) -> None:
     if cell.driver is not None:
         cell.driver.end_grace()
     mailbox = cell.mailbox
-    cell.mailbox = Closed(cell, reason, cell.system.world.clock())
+    cell.mailbox = ClosedMailbox(cell, reason, cell.system.world.clock())
     cell.system.timers.end(cell)
     if (configuration := cell.configuration) is not None and configuration.policy is not None:
         configuration.policy.end()
-    for item in take(cell) + _emptied(mailbox):
+    for item in take_stashed(cell) + _emptied(mailbox):
         cell.refuse(item)
 
 
 def _emptied(mailbox: Any) -> list[Any]:
     """Take everything out of a mailbox that takes in no more."""
-    if mailbox is None or type(mailbox) is Closed:
+    if mailbox is None or type(mailbox) is ClosedMailbox:
         return []
     if not isinstance(mailbox, deque):
         left: list[Any] = mailbox.leftovers()

@@ -192,7 +192,7 @@ def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
     return own or cell.system.strategy_for(cell, message)
 
 
-def names_error(cell: Cell, message: Any, error: BaseException) -> bool:
+def strategy_covers_error(cell: Cell, message: Any, error: BaseException) -> bool:
     """Tell whether somebody has said what follows if a cell's handler raises this very error.
 
     A mapping of the strategy has its class, or a function of the user's decides. *message* is what

@@ -21,10 +21,9 @@ from typing_extensions import override
 
 from effactor.errors import Unhandled
 from effactor.events import Started
-from effactor_interpreters.runtime.state.cell_extras import (
-    NO_MESSAGE,
-    CellExtras,
-    Closed,
+from effactor_interpreters.runtime.state.cell_extras import CellExtras
+from effactor_interpreters.runtime.state.closed_mailbox import (
+    ClosedMailbox,
     stopped_error,
     why_stopped,
 )
@@ -34,7 +33,8 @@ from effactor_interpreters.runtime.state.dead_letters import (
     emit_dropped,
     refuse,
 )
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, opened
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack_item
+from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE
 from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.replies import (
     Wait,
@@ -98,7 +98,7 @@ class Cell(FiberOwner, TurnTaker):
         self.system: System = system
         self.parent: Cell | None = parent
         # None while no message waits, because even an empty deque is large.
-        self.mailbox: deque[Any] | Closed | None = None
+        self.mailbox: deque[Any] | ClosedMailbox | None = None
         # The message whose handler has returned the program that runs now; else a marker.
         self.handling: Any = NO_MESSAGE
         self.extras_if_made: CellExtras | None = None
@@ -208,14 +208,14 @@ class Cell(FiberOwner, TurnTaker):
     def ended(self) -> str:
         """Why it stops or has stopped, in words; "" if it does not."""
         mailbox = self.mailbox
-        if type(mailbox) is Closed:
+        if type(mailbox) is ClosedMailbox:
             return mailbox.reason
         return "" if self.extras_if_made is None else self.extras_if_made.ended
 
     @property
     def is_alive(self) -> bool:
         """Whether what is sent now can still be handled."""
-        if type(self.mailbox) is Closed:
+        if type(self.mailbox) is ClosedMailbox:
             return False
         extras = self.extras_if_made
         return extras is None or not extras.ended
@@ -223,7 +223,7 @@ class Cell(FiberOwner, TurnTaker):
     @property
     def closed(self) -> bool:
         """Whether the mailbox refuses everything at once."""
-        return type(self.mailbox) is Closed
+        return type(self.mailbox) is ClosedMailbox
 
     # ------------------------------------------------------------ asking and telling
 
@@ -295,7 +295,7 @@ class Cell(FiberOwner, TurnTaker):
 
     def refuse(self, item: Any) -> None:
         """Fail an ask, or make a dead letter of a message, that comes too late."""
-        message, reply = opened(item)
+        message, reply = unpack_item(item)
         if isinstance(message, StopRequest):
             return
         if type(message) is MessageEnvelope:
@@ -354,3 +354,9 @@ class Cell(FiberOwner, TurnTaker):
 
 
 _SPARE_MAILBOXES: Final = 64
+
+
+def is_busy(cell: Cell) -> bool:
+    """Tell whether a cell handles a message, or has some to handle."""
+    router = cell.own_router
+    return cell.state not in {IDLE, STOPPED} or bool(cell.mailbox or (router and router.busy))

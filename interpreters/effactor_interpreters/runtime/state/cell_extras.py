@@ -7,13 +7,10 @@ when it is first needed, so that the cells of most actors stay small.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any
 from weakref import ReferenceType, ref
 
-from effactor.errors import ActorStopped
-from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.state.children import ChildrenSnapshot
-from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,72 +22,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Wait
     from effactor_interpreters.runtime.state.restarts import Restarts
-    from effactor_interpreters.runtime.state.runs import Run
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
-
-
-NO_MESSAGE: Final[Any] = Marker("NO_MESSAGE")
-"""What a cell handles while no program of a message handler runs."""
-
-STASHED: Final[Any] = Marker("STASHED")
-"""What a cell handles after `stash`, and what `Cell.finish` then returns."""
-
-
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class Closed:
-    """The mailbox of an actor that stops: whatever arrives is refused."""
-
-    cell: Cell
-    _why: str | Cell | Run  # the reason in words, or the actor that has sent the stop request
-    at: float  # since when, on the world's clock
-
-    @property
-    def reason(self) -> str:
-        """Why it stops, in words; made when first asked for, which is seldom."""
-        if not isinstance(self._why, str):
-            self._why = asked_to_stop(self._why.full_path)
-        return self._why
-
-    def append(self, item: Any) -> None:
-        """Refuse *item*."""
-        cell = self.cell
-        cell.system.world.found_closed(cell)
-        cell.refuse(item)
-
-    appendleft = append
-
-    def __len__(self) -> int:
-        return 0
-
-
-def asked_to_stop(by: str) -> str:
-    """Say why an actor stops that was asked to, by the actor of this path or by "" others."""
-    return f"asked to stop by {by}" if by else "asked to stop"
-
-
-def is_busy(cell: Cell) -> bool:
-    """Tell whether a cell handles a message, or has some to handle."""
-    router = cell.own_router
-    return cell.state not in {IDLE, STOPPED} or bool(cell.mailbox or (router and router.busy))
-
-
-def why_stopped(cell: Cell) -> str:
-    """Say when and why the actor stopped."""
-    mailbox = cell.mailbox
-    # Without a reason, a graceful stop is still in the mailbox, or a shutdown has ended its work.
-    system = cell.system
-    by = f"the shutdown of /{system.name}" if system.closing else ""
-    reason = cell.ended or asked_to_stop(by)
-    if cell.state != STOPPED or type(mailbox) is not Closed:
-        return f"is stopping ({reason})"
-    ago = cell.system.world.clock() - mailbox.at
-    return f"stopped {ago:.1f} s ago ({reason})"
-
-
-def stopped_error(cell: Cell, message: Any) -> ActorStopped:
-    """Make the error of an ask that comes too late."""
-    return ActorStopped(cell.full_path, message, why_stopped(cell))
 
 
 # To pyright, `field(default_factory=dict)` is of an unknown type.
@@ -107,7 +39,7 @@ class CellExtras:
     joiners_kept: int = 0  # how many were left after the last search for canceled ones
     factory: Callable[[], Any] | None = None  # makes instances, if not the actor's class
     starting: bool = False  # whether `on_started` has yet to run
-    spawned: int = 0  # how many children without a name there have been
+    unnamed_children: int = 0  # how many children without a name there have been
     ended: str = ""  # why it stops, from the request until its mailbox is closed
     ephemeral: bool = False  # whether it is an ephemeral child, which is never restarted
     killed: str | None = None  # why the running handler was cancelled for good
@@ -135,7 +67,7 @@ class CellExtras:
     is_traceable: bool = False
     # In a simulation, the event since which it takes messages again, because a shutdown has ended
     # its work; else 0.
-    refuses_before: int = 0
+    refuses_before_event: int = 0
     withdrawn: int = 0  # how many asks may wait in vain: their senders have left
 
     def add_child(self, name: str, child: Cell) -> None:

@@ -190,7 +190,7 @@ class Configuration:
     policy: StopRule | None = None  # when it stops by itself
     dispatcher: Threads | None = None  # where `def` handlers run, if in threads
     router: Routing | None = None  # lets several cells handle its messages at once
-    knows_object: bool = False  # whether a host has told its stop policy and subscriptions
+    has_host_settings: bool = False  # whether a host has told its stop policy and subscriptions
     activation: VirtualLife | None = (
         None  # starts a virtual actor, and takes the messages that it leaves
     )

@@ -144,9 +144,9 @@ def refuse(
 def arrived(envelope: MessageEnvelope, under_way: Future[None]) -> None:
     """Tell the sender whether a message has reached a mailbox outside of this process."""
     error = CancelledError() if under_way.cancelled() else under_way.exception()
-    waiting = envelope.room if envelope.reply is None else envelope.reply
+    waiting = envelope.tell_waiter if envelope.reply is None else envelope.reply
     if error is None:
-        settle(envelope.room)
+        settle(envelope.tell_waiter)
     elif waiting is None:
         cell = envelope.cell
         cell.system.dead_letter(envelope.message, cell.full_path, str(error), UNDELIVERED)

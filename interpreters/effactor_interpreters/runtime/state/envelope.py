@@ -71,12 +71,16 @@ class MessageEnvelope:
     full: Full | None = None  # why the inbox did not take it
     source: str = ""  # path of its sender, where a simulated world keeps them apart
     stream: Any = None  # of replies, if its sender wants one
-    under_way: Any = None  # a future that is done when a mailbox outside of this process has it
+    remote_delivery: Any = (
+        None  # a future that is done when a mailbox outside of this process has it
+    )
     is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
     call: int = 0  # the number of the call that has brought it over a link
-    room: Any = None  # the future of a `tell` that waits for room in the mailbox
-    place: Any = None  # in a simulation, when it was sent, and which effect of its sender it is
+    tell_waiter: Any = None  # the future of a `tell` that waits for room in the mailbox
+    event_position: Any = (
+        None  # in a simulation, when it was sent, and which effect of its sender it is
+    )
     trail: Any = None  # what an earlier message passes on to all that follow from it
     span: int = 0  # its number in the events; 0 if there was no listener when it was sent
     parent_span: int | None = None  # of the message that its sender was handling
@@ -163,7 +167,7 @@ class MessageEnvelope:
             self._id = chosen or self.cell.system.world.identity()
         return self._id
 
-    def come_as(self, stored_id: str, lease: int) -> None:
+    def mark_from_server(self, stored_id: str, lease: int) -> None:
         """Take the id and the number of the lease with which it came back from a server."""
         options, self.is_from_server = self.options, True
         if options is None:
@@ -206,7 +210,7 @@ class MessageEnvelope:
         """What its sender wrote on it."""
         return _NO_HEADERS if self.options is None else MappingProxyType(self.options.headers)
 
-    def headers_to_go(self) -> dict[str, Any]:
+    def outgoing_headers(self) -> dict[str, Any]:
         """Return its headers for another process, with those of its trace."""
         carried = None if self.is_handled else self.carried  # a stand-in has begun its span
         return {**self.headers, **self.cell.system.carrier.headers(carried)}
@@ -253,14 +257,14 @@ class MessageEnvelope:
 
     # ------------------------------------------------------------ its end
 
-    def withdrawn(self) -> AskFailed | None:
+    def reason_to_skip(self) -> AskFailed | None:
         """Say why the message is not to be handled any more; None if it is."""
         token = self.cancellation
         if token is not None and token.cancelled:
             return self.cancelled_error()
         lives = self.time_to_live
         if lives is not None and self.cell.system.time() - self.sent > lives:
-            return self.outlived()
+            return self.expired_error()
         return None
 
     @property
@@ -272,7 +276,7 @@ class MessageEnvelope:
             chosen = None if configuration is None else configuration.time_to_live
         return chosen
 
-    def outlived(self) -> MessageDropped:
+    def expired_error(self) -> MessageDropped:
         """Make the error of a message that has waited for too long."""
         reason = f"the message waited longer than its time to live, {self.time_to_live:g} s"
         return MessageDropped(self.cell.full_path, self.message, reason)
@@ -306,7 +310,7 @@ def item_of(message: Any, reply: Any) -> Any:
     return message if reply is None else Question((message, reply))
 
 
-def opened(item: Any) -> tuple[Any, Any]:
+def unpack_item(item: Any) -> tuple[Any, Any]:
     """Return what a mailbox item holds, as `item_of` takes it: a message, and its reply or None."""
     if type(item) is Question:
         return item

@@ -15,7 +15,7 @@ from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
 from effactor.programs._program import Program
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.fibers.outcomes import FATAL
+from effactor_interpreters.fibers.outcomes import FATAL, Marker
 from effactor_interpreters.runtime.turns.turn import RUNNING
 
 if TYPE_CHECKING:
@@ -95,3 +95,11 @@ def as_failure(target: Cell, message: Any, error: BaseException) -> Any:
     if is_unhandled(target, message, error):
         return error  # there was no handler
     return HandlerFailed(target.full_path, message, error)
+
+
+NO_MESSAGE: Final[Any] = Marker("NO_MESSAGE")
+"""What a cell handles while no program of a message handler runs."""
+
+
+STASHED: Final[Any] = Marker("STASHED")
+"""What a cell handles after `stash`, and what `Cell.finish` then returns."""

@@ -34,12 +34,12 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import takewhile
 from threading import Lock, RLock, get_ident
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor._quoting import quoted
 from effactor.actors._mailbox_order import FifoInbox, Full, Inbox
 from effactor.errors import MailboxFull, MessageDropped
-from effactor_interpreters.runtime.state.cell_extras import stopped_error
+from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
     arrived,
@@ -53,7 +53,7 @@ from effactor_interpreters.runtime.state.envelope import (
     envelope_of,
     in_envelope,
     item_of,
-    opened,
+    unpack_item,
 )
 from effactor_interpreters.runtime.state.replies import settle, when_settled
 from effactor_interpreters.runtime.state.system_messages import PROBE, StopRequest, SystemMessage
@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor.actors._mailbox_order import Queued
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox
     from effactor_interpreters.runtime.state.configuration import Configuration
 
 _REST: Final = 0.1
@@ -204,7 +205,7 @@ class MessageQueue:
                     self._ending = item  # behind all that came before it
                 self._wake()
                 return
-            message, _reply = opened(item)
+            message, _reply = unpack_item(item)
             if (
                 isinstance(message, SystemMessage)
                 and message.waits_for_messages
@@ -244,7 +245,7 @@ class MessageQueue:
             if not due:
                 return
             for barrier in due:
-                self.cell.system.world.pass_on(self.cell, barrier.item)
+                self.cell.system.world.deliver_after_inbox(self.cell, barrier.item)
 
     def _gone(self, envelope: Any) -> None:
         """Learn that a message waits no more."""
@@ -269,7 +270,7 @@ class MessageQueue:
         if refused is None:
             self._wake()
         elif type(refused) is not Full and isfuture(refused):
-            envelope.under_way = refused
+            envelope.remote_delivery = refused
             refused.add_done_callback(partial(arrived, envelope))
         elif type(refused) is not Full:
             self._drop(refused)
@@ -280,7 +281,7 @@ class MessageQueue:
         else:
             envelope.full = refused  # the code that sent the message reads it
             if envelope.reply is not None:
-                envelope.reply.set_exception(self.turned_away(envelope))
+                envelope.reply.set_exception(self.report_full(envelope))
         if self._behind:
             self._release()
 
@@ -333,9 +334,9 @@ class MessageQueue:
         withdrawn: list[MessageEnvelope] = []
 
         def leaves(item: Queued) -> bool:
-            reply = opened(item)[1]
+            reply = unpack_item(item)[1]
             if reply is None or not reply.done():
-                if type(item) is not MessageEnvelope or item.withdrawn() is None:
+                if type(item) is not MessageEnvelope or item.reason_to_skip() is None:
                     return False
                 withdrawn.append(item)
             self._gone(item)
@@ -354,7 +355,7 @@ class MessageQueue:
         self._admit()
 
     def _refuse(self, item: MessageEnvelope) -> None:
-        error = item.withdrawn()
+        error = item.reason_to_skip()
         if error is not None:
             refuse(self.cell, item.message, item.reply, Refusal(error), item)
 
@@ -378,7 +379,7 @@ class MessageQueue:
 
             when_settled(waiting, token.on_cancel(withdraw))
 
-    def turned_away(self, envelope: MessageEnvelope) -> MailboxFull:
+    def report_full(self, envelope: MessageEnvelope) -> MailboxFull:
         """Make the same error as `full_error`, and emit an event."""
         error = self.full_error(envelope)
         emit_dropped(envelope, error)
@@ -408,7 +409,7 @@ class MessageQueue:
 
     # ------------------------------------------------------------ in, from other threads
 
-    def tell(self, message: Any, options: SendOptions | None) -> None:
+    def tell_from_thread(self, message: Any, options: SendOptions | None) -> None:
         """Take a message from another thread.
 
         Raises:
@@ -478,7 +479,7 @@ class MessageQueue:
             return ending
         return PROBE
 
-    def take(self, envelope: MessageEnvelope) -> Any:
+    def take_chosen(self, envelope: MessageEnvelope) -> Any:
         """Take out the item that a scheduler chose from `candidates`."""
         inbox: Any = self.inbox
         inbox.remove(envelope)
@@ -509,7 +510,7 @@ class MessageQueue:
         if type(item) is MessageEnvelope:
             return item
         # Only in a FIFO do messages wait bare.
-        message, reply = opened(item) if self.is_fifo else (item.message, None)
+        message, reply = unpack_item(item) if self.is_fifo else (item.message, None)
         return in_envelope(self.cell, message, reply)
 
     def _rested(self) -> None:
@@ -522,7 +523,9 @@ class MessageQueue:
             envelope, waiting = self.blocked[0]
             if _has_given_up(envelope, waiting):
                 self._gone(envelope)
-            elif not (self.is_fifo and envelope.is_simple) and envelope.withdrawn() is not None:
+            elif (
+                not (self.is_fifo and envelope.is_simple) and envelope.reason_to_skip() is not None
+            ):
                 self._gone(envelope)
                 self._refuse(envelope)
                 settle(waiting)
@@ -547,7 +550,7 @@ class MessageQueue:
         if self._behind:
             self._release()
 
-    def take_those(self, wanted: Callable[[Any], bool], room: int | None) -> list[Any]:
+    def take_matching(self, wanted: Callable[[Any], bool], room: int | None) -> list[Any]:
         """Take out those messages that are *wanted*, in order, also of senders that wait for room.
 
         There are at most *room* of them; None means any number.
@@ -635,6 +638,9 @@ class MessageQueue:
                 break
         return left
 
+
+CellMailbox: TypeAlias = "deque[object] | MessageQueue | ClosedMailbox"
+"""The mailbox of a plain actor, of an actor with settings, or of one that stops."""
 
 _MANY: Final = 64
 """Above this number of blocked senders, those are looked for that have given up."""

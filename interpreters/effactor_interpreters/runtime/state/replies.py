@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast, final
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast, final
 
 from typing_extensions import override
 
@@ -27,16 +27,16 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import Timer
 
 
-class Phase(str):
+class WaitReason(str):
     """Stands for a message where an actor waits for something else of another."""
 
     __slots__ = ()
 
 
-START_OF: Final = Phase("its start")
-END_OF: Final = Phase("its end")
-TAKING: Final = Phase("the request for the next item")
-ROOM_OF: Final = Phase("room in its mailbox")
+START_OF: Final = WaitReason("its start")
+END_OF: Final = WaitReason("its end")
+TAKING: Final = WaitReason("the request for the next item")
+ROOM_OF: Final = WaitReason("room in its mailbox")
 
 
 class Reply(Protocol):
@@ -261,9 +261,13 @@ class LifecycleWait(FiberWait):
             fiber.resume_died(error)
 
 
+Waiting: TypeAlias = "Wait | FiberWait | Future[Any]"
+"""The reply object of a handler, of a program, or of a task outside of actors."""
+
+
 def subject(about: Any) -> str:
-    """Say what an actor waits for from another: the reply to a message, or a `Phase`."""
-    return about if isinstance(about, Phase) else type(about).__name__
+    """Say what an actor waits for from another: the reply to a message, or a `WaitReason`."""
+    return about if isinstance(about, WaitReason) else type(about).__name__
 
 
 def redirect(reply: Reply, target: Cell) -> None:
@@ -371,7 +375,7 @@ def new_reply(
 ) -> Any:
     """Make what somebody waits for: a program, which begins to wait, or the coroutine that runs.
 
-    *message* may be a `Phase`. *for_program* and *for_handler* make it, if one of these waits.
+    *message* may be a `WaitReason`. *for_program* and *for_handler* make it, if one of these waits.
     """
     if fiber is not None:
         reply = for_program(fiber, cell, message)
@@ -380,7 +384,7 @@ def new_reply(
         return reply
     if cell.system.current_cell() is not None:
         return for_handler(cell, message)
-    if cell.system.world.inline or type(message) is Phase:
+    if cell.system.world.inline or type(message) is WaitReason:
         return cell.system.loop.create_future()
     # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
-    return cell.system.world.promise(cell)
+    return cell.system.world.new_reply_future(cell)

@@ -6,7 +6,7 @@ import asyncio
 from asyncio import CancelledError
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from typing_extensions import override
 
@@ -23,6 +23,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import Timer
+
+Sender: TypeAlias = "Cell | Run"
+"""Who sends a message, if it is not a task outside of the system."""
 
 
 class FiberOwner:
@@ -63,7 +66,7 @@ class FiberOwner:
 
     def out_of_fuel(self, fiber: Fiber) -> bool:
         """Let others run: a program without waits must not keep the loop."""
-        self.system.world.refuel(self.full_path)
+        self.system.world.record_out_of_fuel(self.full_path)
         self.system.make_ready(fiber)
         return True
 

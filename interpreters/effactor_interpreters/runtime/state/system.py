@@ -401,7 +401,7 @@ class System:
 
         *lost* is one of the causes in `dead_letters.py` that are worth a warning, or "".
         """
-        self.world.nobody_took(message, target, lost)
+        self.world.record_dead_letter(message, target, lost)
         dead_letter = DeadLetter(message, target, reason)
         if is_kept:
             self._dead_letter_room.put(self.dead_letters, dead_letter)

@@ -13,7 +13,8 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._message import Terminated
-from effactor_interpreters.runtime.state.cell_extras import asked_to_stop, instance_of
+from effactor_interpreters.runtime.state.cell_extras import instance_of
+from effactor_interpreters.runtime.state.closed_mailbox import asked_to_stop
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef, HowToStop
@@ -74,7 +75,7 @@ class EndWork(StopRequest):
     """End what the actor handles, and refuse what waits; it stops later, when it is its turn."""
 
 
-def unwanted() -> StopRequest:
+def stop_of_interrupted_spawn() -> StopRequest:
     """Make the stop of an actor whose spawner was interrupted before it had started."""
     return StopRequest("now", "", "its spawn was interrupted")
 

@@ -135,10 +135,10 @@ class World(Protocol):
     def put_back(self, cell: Cell, items: list[Any]) -> None:
         """Bring mailbox items to a cell a second time, before all others, in order."""
 
-    def pass_on(self, cell: Cell, item: Any) -> None:
+    def deliver_after_inbox(self, cell: Cell, item: Any) -> None:
         """Bring an item to a cell that has waited for the messages in the cell's inbox."""
 
-    def returning(
+    def route_reply(
         self, reply: Any, source: Cell, what: str, envelope: MessageEnvelope | None = None
     ) -> Any:
         """Return the object to settle so that *reply* gets its outcome from *source*.
@@ -154,10 +154,10 @@ class World(Protocol):
         """Call a function of the outside world for `free_call`."""
         ...
 
-    def failed(self, cell: Cell, message: Any, error: BaseException) -> None:
+    def report_failure(self, cell: Cell, message: Any, error: BaseException) -> None:
         """Note an exception of a handler that no sender receives."""
 
-    def promise(self, cell: Cell) -> asyncio.Future[Any]:
+    def new_reply_future(self, cell: Cell) -> asyncio.Future[Any]:
         """Make the future in which a task awaits a reply; to cancel it is to leave, as a sender."""
         ...
 
@@ -176,17 +176,17 @@ class World(Protocol):
         """
         ...
 
-    def nobody_took(self, message: Any, target: str, lost: str) -> None:
+    def record_dead_letter(self, message: Any, target: str, lost: str) -> None:
         """Learn of a dead letter for the actor of this full path; *lost* as in `dead_letter`."""
 
-    def found_closed(self, cell: Cell) -> None:
+    def record_found_closed(self, cell: Cell) -> None:
         """Learn that what somebody does depends on *cell* having stopped taking messages."""
 
-    def looked_at(self, cell: Cell) -> None:
+    def record_state_read(self, cell: Cell) -> None:
         """Learn that what somebody does depends on how many messages *cell* has handled."""
 
-    def restarted(self, cell: Cell, error: BaseException) -> None:
+    def record_restart(self, cell: Cell, error: BaseException) -> None:
         """Learn that an actor has got a new instance, because of *error*."""
 
-    def refuel(self, path: str) -> None:
+    def record_out_of_fuel(self, path: str) -> None:
         """Learn that a program of *path* has run long without waiting, and goes on."""

@@ -27,11 +27,11 @@ from effactor_interpreters.runtime.actors.finding import binding_for, known_cell
 from effactor_interpreters.runtime.actors.spawning import spawn
 from effactor_interpreters.runtime.actors.watching import unwatch, watch
 from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
-from effactor_interpreters.runtime.state.cell_extras import why_stopped
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, because_of, envelope_of
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.runs import acting, actor_of
-from effactor_interpreters.runtime.state.stash import put_back
+from effactor_interpreters.runtime.state.stash import unstash_all
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.runtime.system.orchestration import Orchestrating, lives
 from effactor_interpreters.runtime.system.run_free import run_free
@@ -221,7 +221,7 @@ class CellContext(Orchestrating):
     def unstash_all(self) -> int:
         """Put all stashed messages back into the mailbox, and return their number."""
         check_inside(self._cell, "unstash_all")
-        return put_back(self._cell)
+        return unstash_all(self._cell)
 
     def schedule_once(
         self, delay: float, message: Any, to: ActorRef[Any] | None = None
@@ -327,7 +327,7 @@ class Recurring(Scheduled):
     def _fire(self) -> None:
         with acting(self._owner):
             if self._last is not None:
-                self._owner.system.world.looked_at(self._last.target)
+                self._owner.system.world.record_state_read(self._last.target)
             if (self._last is None or not self._last.is_waiting) and not self._told():
                 self.cancel()
             else:

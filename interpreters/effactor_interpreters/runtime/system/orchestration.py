@@ -31,7 +31,7 @@ from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.asking.reply_consumers import Iterated, on_its_thread
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
-from effactor_interpreters.runtime.state.cell_extras import why_stopped
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import ProgramWait, wait_for
 from effactor_interpreters.runtime.state.runs import end_of

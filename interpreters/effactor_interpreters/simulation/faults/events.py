@@ -142,9 +142,9 @@ class FaultState:
         source, target = envelope.source, envelope.cell.ref.path
         if any(cut.cuts(source, target) for cut in self.cuts.values()):
             return True
-        if envelope.place is None:
+        if envelope.event_position is None:
             return False
-        _, number, key = envelope.place
+        _, number, key = envelope.event_position
         if key in self.held:
             return True
         return self._in_order and any(

@@ -10,7 +10,7 @@ from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.outcomes import SUSPENDED, AtOnce
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.cell_extras import STASHED
+from effactor_interpreters.runtime.state.handler_outcomes import STASHED
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.runtime.system.orchestration import StartChild
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity

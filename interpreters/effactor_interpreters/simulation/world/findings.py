@@ -24,7 +24,7 @@ from effactor.actors._ref import ActorRef
 from effactor.errors import MessageChanged, Unhandled, is_one_of
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.runtime.lifecycle.supervision import names_error
+from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
 from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
@@ -144,7 +144,7 @@ class Unheard:
 
     def raised(self, cell: Cell, message: Any, error: BaseException) -> None:
         """Record an exception of a handler that no sender waits for."""
-        by = " (supervised)" if names_error(cell, message, error) else self._after_fault
+        by = " (supervised)" if strategy_covers_error(cell, message, error) else self._after_fault
         if cell.system.closing:
             by = " (in a shutdown)"  # whom it has asked may have stopped before it
         story = (

@@ -180,7 +180,7 @@ def _signals_of(signals: Any) -> list[GivenSignal]:
 
 def _out_of_fuel(world: SimulatedWorld, owner: VirtualOwner, fiber: Fiber) -> bool:
     """Raise `Livelock` in a program that loops without a step."""
-    world.refuel("/run")
+    world.record_out_of_fuel("/run")
     return _OUT_OF_FUEL(owner, fiber)
 
 
