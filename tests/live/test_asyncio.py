@@ -123,7 +123,8 @@ async def test_handlers_use_asyncio(system: ActorSystem, function: Any, expected
     mine = asyncio.current_task()
     queued = await ref.ask(function)
     assert asyncio.current_task() is mine
-    assert (inline, queued) == (expected, expected)
+    assert inline == expected
+    assert queued == expected
 
 
 async def test_context_variables_of_an_actor_are_its_own(system: ActorSystem) -> None:
@@ -138,7 +139,8 @@ async def test_context_variables_of_an_actor_are_its_own(system: ActorSystem) ->
     ref = await system.spawn(Runs)
     first = await ref.ask(exchange)
     assert variable.get() == "spawner's"
-    assert (first, await ref.ask(exchange)) == ("spawner's", "actor's")
+    assert first == "spawner's"
+    assert await ref.ask(exchange) == "actor's"
 
 
 def test_an_asker_that_is_cancelled_leaves_the_handler_alone(world: World) -> None:

@@ -155,7 +155,8 @@ def test_a_library_works_inside_of_handlers(use: Any, run: Callable[[Any], Any])
 
     async def main() -> Any:
         async with ActorSystem() as system:
-            plain, overlapping = await system.spawn(User), await system.spawn(User, reentrant=True)
+            plain = await system.spawn(User)
+            overlapping = await system.spawn(User, reentrant=True)
             await plain.tell("told")  # then the next is handled in its turn, and not by the asker
             return [
                 await plain.ask("queued"),

@@ -108,7 +108,8 @@ def test_each_id_counts_once_also_if_its_process_is_killed(workers: Workers) -> 
 def test_a_paused_process_stops_no_other_and_overwrites_nothing(workers: Workers) -> None:
     both = workers.start(ids_of("a", 150), ids_of("b", 150))
     for turn in range(20):
-        paused, other = both[turn % 2], both[1 - turn % 2]
+        paused = both[turn % 2]
+        other = both[1 - turn % 2]
         paused.send_signal(signal.SIGSTOP)
         workers.hear(other, 20)
         paused.send_signal(signal.SIGCONT)

@@ -170,7 +170,8 @@ def test_the_loop_goes_on_while_a_handler_blocks() -> None:
 @pytest.mark.parametrize("overlapping", [False, True])
 def test_a_stop_now_waits_for_the_thread(overlapping: bool) -> None:
     async def body(system: ActorSystem) -> Any:
-        go, began = threading.Event(), threading.Event()
+        go = threading.Event()
+        began = threading.Event()
         actor = Caller()
         ref = await system.spawn(lambda: actor, dispatcher="thread", reentrant=overlapping)
 
@@ -196,7 +197,8 @@ def test_a_stop_now_waits_for_the_thread(overlapping: bool) -> None:
 
 def test_work_that_no_thread_has_taken_up_is_cancelled() -> None:
     async def body(system: ActorSystem) -> Any:
-        go, began = threading.Event(), threading.Event()
+        go = threading.Event()
+        began = threading.Event()
 
         def block(_actor: Caller) -> Any:
             began.set()
@@ -221,7 +223,8 @@ def test_work_that_no_thread_has_taken_up_is_cancelled() -> None:
 def test_a_thread_that_does_not_end_is_said_and_never_runs_beside_on_stopped(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    go, began = threading.Event(), threading.Event()
+    go = threading.Event()
+    began = threading.Event()
     actor = Caller()
 
     def block(_actor: Caller) -> Any:
@@ -274,7 +277,8 @@ def test_w15_threads_and_other_loops_tell_and_ask() -> None:
 
 
 def test_many_producers_lose_nothing_and_each_keeps_its_order() -> None:
-    producers, messages = 8, 500
+    producers = 8
+    messages = 500
 
     async def body(system: ActorSystem) -> Any:
         actor = Caller()
@@ -677,7 +681,8 @@ def test_what_a_thread_tells_does_not_count_as_done_in_it() -> None:
 
 
 def test_another_loop_on_the_same_thread_is_refused_and_nothing_is_lost() -> None:
-    first, second = asyncio.new_event_loop(), asyncio.new_event_loop()
+    first = asyncio.new_event_loop()
+    second = asyncio.new_event_loop()
 
     async def begin() -> tuple[ActorSystem, ActorRef[Any]]:
         system = ActorSystem("sys")

@@ -169,17 +169,16 @@ async def test_an_ask_answers_the_reply(system: ActorSystem, kind: Any) -> None:
     ref = await system.spawn(kind, "a")
     plain = [await ref.ask(Add(n)) for n in (1, 3, 7)]
     free = [await system.run_free(free_ask(ref, Add(n))) for n in (1, 3, 7)]
-    assert (plain, free) == ([1, 4, 11], [12, 15, 22])
+    assert plain == [1, 4, 11]
+    assert free == [12, 15, 22]
 
 
 async def test_messages_are_any_objects(system: ActorSystem, kind: Any) -> None:
     ref = await system.spawn(kind)
     await ref.tell((1, 2, 3))
-    assert (await ref.ask("tea"), await ref.ask(Pair(2, 3)), await ref.ask((1, 2, 3))) == (
-        "TEA",
-        5,
-        3,
-    )
+    assert await ref.ask("tea") == "TEA"
+    assert await ref.ask(Pair(2, 3)) == 5
+    assert await ref.ask((1, 2, 3)) == 3
 
 
 async def test_messages_of_one_sender_stay_in_order(system: ActorSystem, kind: Any) -> None:
@@ -267,7 +266,8 @@ async def test_a_reply_in_time_cancels_the_timeout(system: ActorSystem) -> None:
     first = await system.run_free(free_ask(ref, Slow(1.0), timeout=2.0))
     second = await ref.ask(Slow(1.0), timeout=2.0)
     await asyncio.sleep(10)
-    assert (first, second) == ("late", "late")
+    assert first == "late"
+    assert second == "late"
 
 
 async def test_an_unhandled_message_is_an_error_that_lists_what_is_handled(
@@ -279,7 +279,8 @@ async def test_an_unhandled_message_is_an_error_that_lists_what_is_handled(
     failure = (await system.run_free(free_ask(ref, 1.5).attempt())).failure()
     await ref.tell(2.5)
     assert await ref.ask(Add(1)) == 1
-    assert (type(failure), [letter.message for letter in system.dead_letters]) == (Unhandled, [2.5])
+    assert type(failure) is Unhandled
+    assert [letter.message for letter in system.dead_letters] == [2.5]
 
 
 async def test_an_actor_without_handlers_says_how_to_add_one(system: ActorSystem) -> None:
@@ -301,10 +302,8 @@ async def test_an_ask_to_a_stopped_actor_says_who_stopped_it(system: ActorSystem
         await ref.ask(Add(1))
     failure = (await system.run_free(free_ask(ref, Add(1)).attempt())).failure()
     await ref.tell(Add(2))
-    assert (type(failure), [letter.message for letter in system.dead_letters]) == (
-        ActorStopped,
-        [Add(2)],
-    )
+    assert type(failure) is ActorStopped
+    assert [letter.message for letter in system.dead_letters] == [Add(2)]
 
 
 def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
@@ -540,4 +539,6 @@ class AnyLibrary(Actor[PydanticInc | AttrsInc]):
 async def test_messages_of_pydantic_and_attrs(system: ActorSystem) -> None:
     ref = await system.spawn(AnyLibrary)
     free = await system.run_free(free_ask(ref, PydanticInc(value=1)))
-    assert (free, await ref.ask(AttrsInc(1)), await ref.ask(PydanticInc(value=3))) == (2, 3, 4)
+    assert free == 2
+    assert await ref.ask(AttrsInc(1)) == 3
+    assert await ref.ask(PydanticInc(value=3)) == 4

@@ -99,7 +99,8 @@ async def test_o01_an_ask_whose_handler_raises_completes(system: ActorSystem) ->
         await worker.ask(Break())
     failure = await failure_of(system, worker, Break())
     assert isinstance(failure, HandlerFailed)
-    assert (type(failure.cause), await worker.ask(Work())) == (ValueError, 0)
+    assert type(failure.cause) is ValueError
+    assert await worker.ask(Work()) == 0
 
 
 async def test_o01_an_ask_of_an_actor_that_is_killed_completes(system: ActorSystem) -> None:
@@ -148,7 +149,8 @@ async def test_o01_an_ask_of_an_unknown_recipient_completes(system: ActorSystem)
 async def test_o01_an_ask_that_an_interceptor_drops_completes(system: ActorSystem) -> None:
     worker = await system.spawn(Worker, middlewares=[DropAll()])
     failure = await failure_of(system, worker, Work())
-    assert (type(failure), "of no interest" in str(failure)) == (MessageDropped, True)
+    assert type(failure) is MessageDropped
+    assert "of no interest" in str(failure)
 
 
 @pytest.mark.parametrize("mode", ["drain", "after_current", "now"])

@@ -459,7 +459,8 @@ async def test_a_handler_that_asks_its_actor_during_a_restart_ends_well(
     await asyncio.sleep(1.0)
     assert isinstance(await outcome(ref.ask(Fail())), ValueError)
     new = begin(ref.ask(Nap(0.0, "new")))
-    assert (await self_ask, await new) == (1, ("new", 2))
+    assert await self_ask == 1
+    assert await new == ("new", 2)
 
 
 def test_tasks_of_a_handler_and_those_it_asks_may_ask_back_during_a_restart(world: World) -> None:
@@ -517,7 +518,9 @@ def test_a_restart_that_waits_for_long_keeps_no_mail_waiting(world: World) -> No
         return meanwhile, took, *ends
 
     meanwhile, took, slow, new = world.run(body)
-    assert (meanwhile, slow, new) == (("meanwhile", 1), ("slow", 1), ("new", 2))
+    assert meanwhile == ("meanwhile", 1)
+    assert slow == ("slow", 1)
+    assert new == ("new", 2)
     assert took == pytest.approx(10.0, abs=0.5) or took < 10.5
 
 

@@ -113,7 +113,8 @@ async def test_a_program_or_coroutine_that_it_returns_runs_on_the_loop(system: A
         return asyncio.get_running_loop() is system_of(system).loop
 
     program = await ref.ask(Work(sleeping))
-    assert (program, await ref.ask(Work(awaiting))) == ("slept", True)
+    assert program == "slept"
+    assert await ref.ask(Work(awaiting)) is True
 
 
 def test_what_it_raises_is_dealt_with_as_anywhere(world: World) -> None:
@@ -139,7 +140,9 @@ def test_what_it_raises_is_dealt_with_as_anywhere(world: World) -> None:
         return before, after, await ref.ask(Guarded(True)), error
 
     before, after, fine, error = world.run(body)
-    assert (before, after, fine) == (3, 1, "fine")
+    assert before == 3
+    assert after == 1
+    assert fine == "fine"
     assert isinstance(error, HandlerFailed)
 
 
@@ -170,7 +173,8 @@ async def test_streams_and_stash_work_beside_threads(system: ActorSystem) -> Non
     early = asyncio.ensure_future(ref.ask("early"))
     await ref.ask(Work("x"))
     await ref.ask("open")
-    assert (items, await early) == ([0, 1, 2], "early")
+    assert items == [0, 1, 2]
+    assert await early == "early"
 
 
 async def test_a_catch_all_runs_in_a_thread_too(system: ActorSystem) -> None:
@@ -215,7 +219,8 @@ async def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(
 
     ref: ActorRef[Any] = await system.spawn(Mixed, dispatcher="thread")
     got: object = await ref.ask(Guarded(False))
-    assert (got, await ref.ask(Work(2))) == (("child", True), 2)
+    assert got == ("child", True)
+    assert await ref.ask(Work(2)) == 2
 
 
 def _never(message: Any) -> Any: ...
@@ -289,7 +294,8 @@ async def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(
         await system.spawn(Blocking, "heard")
         await asyncio.sleep(2.5)
         every.cancel()
-    assert (len(heard), (await ref.ask(Work(everything)))[2:4]) == (1, ["once", "every"])
+    assert len(heard) == 1
+    assert (await ref.ask(Work(everything)))[2:4] == ["once", "every"]
 
 
 async def test_a_thread_tells_its_own_actor_and_others(system: ActorSystem) -> None:
@@ -303,10 +309,8 @@ async def test_a_thread_tells_its_own_actor_and_others(system: ActorSystem) -> N
 
     await ref.ask(Work(tell))
     await asyncio.sleep(1.0)
-    assert ((await ref.ask(Work(everything)))[1:3], (await other.ask(Work(everything)))[:2]) == (
-        ["told", "twice"],
-        ["told", "twice"],
-    )
+    assert (await ref.ask(Work(everything)))[1:3] == ["told", "twice"]
+    assert (await other.ask(Work(everything)))[:2] == ["told", "twice"]
 
 
 def test_what_it_returns_does_on_the_loop_what_it_may_not(world: World) -> None:

@@ -138,7 +138,8 @@ def test_each_branch_and_fork_of_a_program_has_its_line_and_its_time(who: str) -
             return checkout(message)
 
     async def scenario(sim: Simulation) -> str:
-        back, shop = await sim.system.spawn(Locked, "back"), await sim.system.spawn(Shop, "shop")
+        back = await sim.system.spawn(Locked, "back")
+        shop = await sim.system.spawn(Shop, "shop")
         work = shop.ask(back) if who == "/shop" else sim.system.run_free(checkout(back))
         task = asyncio.ensure_future(work)
         await asyncio.sleep(5)
@@ -177,7 +178,8 @@ def test_a_durable_run_has_its_id_its_lines_and_the_time_since_before_its_resume
 
     found: Any = simulate(scenario).value
     text, after = found
-    run, rest = "the run 'order-7'", rf"for 120.0 s {at('saga')} saga\n"
+    run = "the run 'order-7'"
+    rest = rf"for 120.0 s {at('saga')} saga\n"
     assert re.search(rf"{run}.* waits for signal paid {rest}", text)
     assert re.search(rf"{run} \(.*login.* waits for call log_in {rest}", text)
     assert "hunter2" not in text
@@ -234,7 +236,8 @@ class Blocking(Actor[Any]):
 
 
 async def test_a_handler_in_a_thread_has_its_line_and_the_next_one_waits_for_the_thread() -> None:
-    begun, free = threading.Event(), threading.Event()
+    begun = threading.Event()
+    free = threading.Event()
     async with ActorSystem(dispatchers={"one": 1}) as system:
         for name in "ab":
             await (await system.spawn(Blocking, name, dispatcher="one")).tell((begun, free))
@@ -278,7 +281,9 @@ async def test_a_handler_that_reads_a_socket_is_shown() -> None:
 async def test_a_handler_that_blocks_the_event_loop_is_named(
     by: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    begun, free, main = threading.Event(), threading.Event(), threading.get_ident()
+    begun = threading.Event()
+    free = threading.Event()
+    main = threading.get_ident()
     seen: list[str] = []
 
     def operate() -> None:

@@ -212,7 +212,8 @@ def test_its_timeout_includes_the_start_and_ends_it_at_once(world: World) -> Non
     (early, _), (late, seconds) = world.run(main)
     for got, limit in ((early, 0.5), (late, 5)):
         assert isinstance(got, AskTimeout)
-        assert (got.message, got.timeout) == (Work(1, 100), limit)
+        assert got.message == Work(1, 100)
+        assert got.timeout == limit
     assert seconds == 6  # its end takes one
     assert log == [("/Slow#2", None), "stopped"]
 

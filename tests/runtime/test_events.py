@@ -315,8 +315,12 @@ async def test_spans_link_asks_to_existing_refs(
     assert await a.ask(Job(b, c)) == 1
     await asyncio.gather(*(a.ask(Job(b, n)) for n in range(3)))
     first, second = seen[:2]
-    assert (first.target, first.parent, first.sender) == ("/a", None, None)
-    assert (second.target, second.parent, second.sender) == ("/b", first.span, "/a")
+    assert first.target == "/a"
+    assert first.parent is None
+    assert first.sender is None
+    assert second.target == "/b"
+    assert second.parent == first.span
+    assert second.sender == "/a"
     spans = {event.span: event for event in seen}
     assert len(spans) == len(seen) == 9
     for event in seen:
@@ -741,7 +745,8 @@ async def test_a_stream_of_events_ends_with_its_system(system: ActorSystem) -> N
     await asyncio.sleep(1)
     await system.shutdown()
     after = [event async for event in system.events.stream()]
-    assert (sorted(await asyncio.wait_for(reading, 1)), after) == (["/a", "/b"], [])
+    assert sorted(await asyncio.wait_for(reading, 1)) == ["/a", "/b"]
+    assert after == []
 
 
 def test_who_hears_of_stops_alone_hears_of_idle_actors_too(world: World) -> None:

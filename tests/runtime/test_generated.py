@@ -231,7 +231,8 @@ def over(paths: tuple[str, ...], leaves: int) -> AnyPrograms:
     """Draw programs on these actors."""
     if len(paths) < 2:
         return st.recursive(operations(paths), in_sequence, max_leaves=leaves)
-    one, other = over(paths[:1], leaves // 3), over(paths[1:], leaves // 2)
+    one = over(paths[:1], leaves // 3)
+    other = over(paths[1:], leaves // 2)
     return st.recursive(
         operations(paths),
         lambda inner: in_sequence(inner) | in_sequence(inner) | at_once(inner, one, other),

@@ -342,7 +342,8 @@ def test_names_are_unique_and_free_again_once_stopped(world: World) -> None:
         await ref.stop()
         await ref.join()
         again = await system.spawn(Worker, "a")
-        one, two = await system.spawn(Worker), await system.spawn(Worker)
+        one = await system.spawn(Worker)
+        two = await system.spawn(Worker)
         return again.path, one.path, two.path
 
     assert world.run(body) == ("/a", "/Worker#1", "/Worker#2")

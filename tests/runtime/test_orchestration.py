@@ -462,7 +462,8 @@ def test_a_cancelled_race_leaks_no_racer_w26(world: World, how: str) -> None:
 
 def test_tasks_of_a_handler_may_ask_as_its_actor(world: World) -> None:
     async def body(self: Boss) -> Any:
-        a, b = self.context.ask(Worker, Work(1, 5)), self.context.ask(Worker, Work(2, 5))
+        a = self.context.ask(Worker, Work(1, 5))
+        b = self.context.ask(Worker, Work(2, 5))
         task = asyncio.gather(a, b)
         await asyncio.sleep(1)
         assert list(self.context.children) == ["Worker#1", "Worker#2"]

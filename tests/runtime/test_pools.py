@@ -147,11 +147,9 @@ async def test_a_pool_is_spawned_in_every_way(system: ActorSystem) -> None:
     described = pool(lambda: Worker(Log()), 2)
     free: ActorRef[Any] = await system.run_free(free_spawn(described, "free"))
     again: ActorRef[Any] = await system.spawn(described, "again")
-    assert (await parent.ask(Job()), await free.ask(Job()), await again.ask(Job())) == (
-        "/parent/kids/1",
-        "/free/1",
-        "/again/1",
-    )
+    assert await parent.ask(Job()) == "/parent/kids/1"
+    assert await free.ask(Job()) == "/free/1"
+    assert await again.ask(Job()) == "/again/1"
 
 
 def test_a_failure_fails_that_message_only(world: World) -> None:

@@ -141,7 +141,8 @@ def test_drain_handles_what_messages_lead_to(world: World) -> None:
 async def test_while_it_drains_actors_ask_each_other_spawn_and_use_tasks(
     system: ActorSystem,
 ) -> None:
-    a, b = await system.spawn(Worker, "a"), await system.spawn(Worker, "b")
+    a = await system.spawn(Worker, "a")
+    b = await system.spawn(Worker, "b")
     asks = [
         asyncio.ensure_future(a.ask(job))
         for job in (Job("ask", b), Job("ask in tasks", [b, b]), Job("spawn"))
@@ -215,7 +216,8 @@ def test_the_deadline_kills_in_every_mode(world: World, mode: ShutdownMode) -> N
             await asyncio.sleep(1e6)
 
     async def body(system: ActorSystem) -> Any:
-        a, slow = await system.spawn(Worker, "a"), await system.spawn(Slow, "slow")
+        a = await system.spawn(Worker, "a")
+        slow = await system.spawn(Slow, "slow")
         task = await later(a.ask(Job("sleep", 1e6)))
         began = now()
         await system.shutdown(mode, timeout=5)
@@ -322,7 +324,8 @@ def test_only_the_deadline_of_a_shutdown_interrupts_on_stopped(
             log.append("saved")
 
     async def body(system: ActorSystem) -> Any:
-        slow, _ = await system.spawn(Slow, "slow"), await system.spawn(Slow, "endless")
+        slow = await system.spawn(Slow, "slow")
+        await system.spawn(Slow, "endless")
         await slow.stop()
         await asyncio.sleep(1)
         await slow.stop("now")
@@ -672,7 +675,8 @@ async def test_what_is_set_aside_does_not_hold_up_a_drain(system: ActorSystem) -
 
 def test_an_actor_that_is_left_behind_answers_the_ask_it_handles(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        a, b = await system.spawn(Worker, "a"), await system.spawn(Worker, "b")
+        a = await system.spawn(Worker, "a")
+        b = await system.spawn(Worker, "b")
         inline = await later(a.ask(Job("stubborn")))
         await b.tell(Job("sleep", 1))
         queued = await later(b.ask(Job("stubborn")))

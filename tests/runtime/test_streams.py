@@ -210,7 +210,8 @@ async def test_a_program_fails_as_an_ask_does_after_the_items(system: ActorSyste
         return first, second, end.failure(), again.failure()
 
     first, second, end, again = await system.run_free(takes(ValueError))
-    assert (first, second) == (Some(0), Some(1))
+    assert first == Some(0)
+    assert second == Some(1)
     assert isinstance(end, HandlerFailed)
     assert isinstance(end.cause, ValueError)
     assert isinstance(again, HandlerFailed)
@@ -856,7 +857,8 @@ async def test_a_full_mailbox_refuses_a_stream(system: ActorSystem) -> None:
 
 async def test_a_reentrant_actor_streams_to_two_at_once(system: ActorSystem) -> None:
     ref, actor = await counter(system, reentrant=True)
-    left, right = ref.ask_stream(Count(5), credits=1), ref.ask_stream(Count(9), credits=1)
+    left = ref.ask_stream(Count(5), credits=1)
+    right = ref.ask_stream(Count(9), credits=1)
     for number in range(5):
         assert await anext(left) == number
         assert await anext(right) == number
@@ -869,7 +871,8 @@ async def test_a_reentrant_actor_streams_to_two_at_once(system: ActorSystem) -> 
 
 async def test_the_workers_of_a_pool_stream(system: ActorSystem) -> None:
     ref: ActorRef[Any] = await system.spawn(pool(Counter, 2))
-    left, right = ref.ask_stream(Count(50), credits=1), ref.ask_stream(Count(3), credits=1)
+    left = ref.ask_stream(Count(50), credits=1)
+    right = ref.ask_stream(Count(3), credits=1)
     assert await anext(left) == 0
     assert [item async for item in right] == [0, 1, 2]
     await left.aclose()
@@ -1449,7 +1452,8 @@ async def test_readers_that_gave_up_are_forgotten_while_nothing_comes(system: Ac
         gc.collect()
         return sum(type(each) is asyncio.Future for each in gc.get_objects())
 
-    ref, before = await system.spawn(Slow), futures()
+    ref = await system.spawn(Slow)
+    before = futures()
     stream = ref.ask_stream("late")
     first = asyncio.ensure_future(anext(stream))
     for _ in range(60):

@@ -294,7 +294,8 @@ class HalfStarted(Boss):
 
 
 def test_w20_a_failed_start_stops_the_children_it_has_spawned(world: World) -> None:
-    HalfStarted.attempts, HalfStarted.failing = 0, (1,)
+    HalfStarted.attempts = 0
+    HalfStarted.failing = (1,)
 
     async def body(system: ActorSystem) -> None:
         with pytest.raises(OSError, match="no database"):
@@ -307,7 +308,8 @@ def test_w20_a_failed_start_stops_the_children_it_has_spawned(world: World) -> N
 
 
 def test_w20_a_failed_restart_stops_the_children_it_has_spawned(world: World) -> None:
-    HalfStarted.attempts, HalfStarted.failing = 0, (2,)
+    HalfStarted.attempts = 0
+    HalfStarted.failing = (2,)
 
     async def body(system: ActorSystem) -> None:
         boss = await system.spawn(lambda: HalfStarted(None), "boss")
@@ -1190,7 +1192,8 @@ def test_shutdown_does_not_wait_for_a_back_off(world: World) -> None:
 
 
 def test_with_a_back_off_a_failed_restart_is_tried_again(world: World) -> None:
-    HalfStarted.attempts, HalfStarted.failing = 0, (2, 3)
+    HalfStarted.attempts = 0
+    HalfStarted.failing = (2, 3)
 
     async def body(system: ActorSystem) -> Any:
         system_of(system).strategy = OneForOneStrategy(backoff=exponential(1.0), max_restarts=5)
@@ -1206,7 +1209,8 @@ def test_with_a_back_off_a_failed_restart_is_tried_again(world: World) -> None:
 
 
 def test_where_there_is_nothing_to_resume_a_restart_is_tried_again(world: World) -> None:
-    HalfStarted.attempts, HalfStarted.failing = 0, (2, 3)
+    HalfStarted.attempts = 0
+    HalfStarted.failing = (2, 3)
 
     async def body(system: ActorSystem) -> Any:
         decider = {ValueError: Directive.RESTART, OSError: Directive.RESUME}
@@ -1220,7 +1224,8 @@ def test_where_there_is_nothing_to_resume_a_restart_is_tried_again(world: World)
 
 
 def test_failed_restarts_count(world: World) -> None:
-    HalfStarted.attempts, HalfStarted.failing = 0, tuple(range(2, 99))
+    HalfStarted.attempts = 0
+    HalfStarted.failing = tuple(range(2, 99))
 
     async def body(system: ActorSystem) -> None:
         system_of(system).strategy = OneForOneStrategy(backoff=exponential(0.01), max_restarts=3)

@@ -197,7 +197,8 @@ def test_a_message_for_nobody_is_a_dead_letter(world: World) -> None:
 
 def test_a_timer_is_equal_to_itself_alone_and_is_not_pickled() -> None:
     ref: ActorRef[Any] = ActorRef.at("/clock")
-    one, two = Timer(5, ref, Tick()), Timer(5, ref, Tick())
+    one = Timer(5, ref, Tick())
+    two = Timer(5, ref, Tick())
     assert one != two
     assert one.cancel() == one.cancel() == CancelTimer(one)
     assert one.cancel() != two.cancel()

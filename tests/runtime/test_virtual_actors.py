@@ -359,7 +359,8 @@ async def test_another_class_of_the_same_name_is_refused_while_the_first_is_acti
 
         return Twin
 
-    one, two = make(), make()
+    one = make()
+    two = make()
     registry = VirtualActorRegistry(system)
     await registry.ask(one, "x", 1)
     with pytest.raises(TypeError, match="another class of the same name"):

@@ -68,7 +68,8 @@ def test_it_is_plain_data() -> None:
     at = ActorRef[str].at(f"/virtual/{__name__}.Counter/eu%2Fada")
     assert {ref, virtual(Counter, "eu/ada"), pickle.loads(pickle.dumps(ref))} == {at}
     trace = dry_run(free_ask(ref, "add"), answers={"add": 7})
-    assert (trace.outcome, trace.records[0].target) == (Succeeded(7), at.path)
+    assert trace.outcome == Succeeded(7)
+    assert trace.records[0].target == at.path
 
 
 async def test_it_needs_no_registry(system: ActorSystem) -> None:

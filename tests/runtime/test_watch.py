@@ -159,7 +159,8 @@ def test_all_watchers_hear_of_an_end_and_the_parent_may_be_one(world: World) -> 
 
 def test_the_end_with_a_parent_is_heard(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
-        watcher, parent = await system.spawn(Watcher, "w"), await system.spawn(Watcher, "p")
+        watcher = await system.spawn(Watcher, "w")
+        parent = await system.spawn(Watcher, "p")
         child = await parent.ask(Job("spawn", "m"))
         await watcher.ask(Job("watch", child))
         await parent.stop()
@@ -350,7 +351,8 @@ class Deaf(Actor[Job]):
 async def test_watching_without_a_handler_for_terminated_is_an_error_at_once(
     system: ActorSystem,
 ) -> None:
-    deaf, mortal = await system.spawn(Deaf, "d"), await system.spawn(Mortal, "m")
+    deaf = await system.spawn(Deaf, "d")
+    mortal = await system.spawn(Mortal, "m")
     with pytest.raises(TypeError, match="Deaf has no handler for the message Terminated"):
         await deaf.ask(Job("watch", mortal))
 
@@ -447,7 +449,8 @@ def test_messages_sent_before_the_end_are_handled_before_it_is_heard() -> None:
 
     def scenario(sim: Simulation) -> None:
         heard.clear()
-        listener, last = sim.spawn(Listener), sim.spawn(Last)
+        listener = sim.spawn(Listener)
+        last = sim.spawn(Last)
         for message, ref in ((last, listener), (listener, last)):
             sim.run(free_ask(ref, message))
         sim.run(last.free_stop())
@@ -512,7 +515,8 @@ def test_watching_is_an_effect_in_the_trace() -> None:
             return free_watch(message).then(free_sleep(1)).then(free_unwatch(message))
 
     def scenario(sim: Simulation) -> None:
-        both, mortal = sim.spawn(Both, "b"), sim.spawn(Mortal, "m")
+        both = sim.spawn(Both, "b")
+        mortal = sim.spawn(Mortal, "m")
         sim.run(free_ask(both, mortal))
 
     run = simulate(scenario)
