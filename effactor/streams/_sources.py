@@ -4,30 +4,27 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Protocol, final, overload
+from typing import Any, Protocol, final, overload
 
 from returns.maybe import Maybe, Some
 from typing_extensions import override
 
 from effactor._arguments import check_type, count, number
 from effactor._quoting import quoted
+from effactor.actors._message import Query
+from effactor.actors._ref import ActorRef
+from effactor.errors import AskFailed
 from effactor.programs._do import Do, program
 from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
 from effactor.programs._streamed_replies import CREDITS, free_ask_stream
+from effactor.programs._streamed_replies import Replies as Handle
 from effactor.programs._structure import slotted
 from effactor.programs._typevars import A, E, M
 from effactor.streams._concurrent import Throttle
 from effactor.streams._stream import Acknowledge, Chunk, Running, Stream, unacknowledged
 from effactor.topics._topic import Subscription, Topic, subscription_of
-
-if TYPE_CHECKING:
-    from effactor.actors._message import Query
-    from effactor.actors._ref import ActorRef
-    from effactor.errors import AskFailed
-    from effactor.programs._program import Program
-    from effactor.programs._streamed_replies import Replies as Handle
 
 
 def stream_of(items: Iterable[A] | AsyncIterable[A], *, ahead: int = 0) -> Stream[A]:

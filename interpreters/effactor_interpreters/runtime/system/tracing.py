@@ -5,23 +5,26 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from effactor._arguments import check_type
+from effactor._lazy import lazy_module
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.event_stream import EventListener
 from effactor_interpreters.runtime.topics.part import Topics
 
 if TYPE_CHECKING:
-    from opentelemetry.metrics import MeterProvider
-    from opentelemetry.trace import TracerProvider
-
-    from effactor_interpreters.runtime.system.event_stream import EventListener
+    from opentelemetry import metrics as otel_metrics
+    from opentelemetry import trace as otel_trace
+else:
+    otel_metrics = lazy_module("opentelemetry.metrics")
+    otel_trace = lazy_module("opentelemetry.trace")
 
 
 def trace_messages(
     system: ActorSystem,
-    tracer_provider: TracerProvider | None = None,
+    tracer_provider: otel_trace.TracerProvider | None = None,
     *,
-    meter_provider: MeterProvider | None = None,
+    meter_provider: otel_metrics.MeterProvider | None = None,
 ) -> EventListener:
     """Make OpenTelemetry spans and metrics for a system, from now on.
 
