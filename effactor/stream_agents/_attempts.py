@@ -138,7 +138,7 @@ class Attempts:
                 await self._attempts.member.pause(min(seconds, longest), consumer.go_back)
                 and events
             ):
-                events[0][0].again(*events[0][1:])
+                events[0][0].count_attempt(*events[0][1:])
             consumer.go_back()
             return
         if not events:

@@ -47,7 +47,7 @@ from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.state.replies import ROOM_OF, handler_failed, settle
-from effactor_interpreters.runtime.topics.deliveries import QUICK, GroupConsumer
+from effactor_interpreters.runtime.topics.group_consumer import ACKNOWLEDGE_INTERVAL, GroupConsumer
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -266,7 +266,7 @@ class MailboxConsumer(GroupConsumer):
         """Renew the lease until the message has ended, or the lease is lost."""
         pause = self._subscription.lease / 4
         # Earlier messages of the batch take up room until they are acknowledged, so that is soon.
-        await asyncio.wait([ended], timeout=QUICK if number else pause)
+        await asyncio.wait([ended], timeout=ACKNOWLEDGE_INTERVAL if number else pause)
         while not ended.done() and self._member.acknowledge(batch, number):
             await asyncio.wait([ended], timeout=pause)
 

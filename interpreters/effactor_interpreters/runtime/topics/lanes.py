@@ -2,13 +2,15 @@
 
 Each consumer has a `Lane`: a `Member` whose batches have one message.
 
-- The messages of a partition are handed out in order. The next one waits while another lane has a
+Invariants:
+
+* The messages of a partition are handed out in order. The next one waits while another lane has a
   message of its key. So the messages of a key stay in order.
-- The broker hears of a message, and gets its outputs, when all before it are handled, too.
-- When the broker ends a lease, all that it has not heard of is dropped here, and comes again.
+* A message is acknowledged at the broker, with its outputs, when all before it are handled, too.
+* When the broker ends a lease, all unacknowledged messages are dropped here, and come again.
 
 Rejected: handing out later messages while one waits for its key. A process that stops would leave
-gaps, and the messages behind them would be handled twice.
+gaps, and the messages after them would be handled twice.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -24,83 +26,131 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Batch, Broker, Member, Output
     from effactor.topics._topic import Key, Subscription
 
-_MOST: Final = 1000
+_MAX_WAITING: Final = 1000
 """How many messages may wait for a lane, or for an earlier message, before no more are read."""
+
+_LeaseId: TypeAlias = tuple[int, int]
+"""The number of a partition, and that of the member's lease of it."""
+
+
+def _lease_id(batch: Batch) -> _LeaseId:
+    return batch.partition, batch.lease
+
+
+def _discard(outputs: Sequence[Output]) -> None:
+    """Tell the senders of outputs that these will not be stored."""
+    for output in outputs:
+        output.done(False)  # noqa: FBT003 - the signature of `Output.done`
 
 
 @dataclass(eq=False, slots=True)
-class _Message:
+class _LaneMessage:
+    """A message that the shared member has taken from the broker."""
+
     batch: Batch  # as the broker has given it
-    number: int
+    number: int  # within this batch
+    key: Key | None
+    lane: Lane | None = None  # that has taken it last
     outputs: Sequence[Output] | None = None  # None until it is handled
 
+    def as_batch(self) -> Batch:
+        """Return a batch of this message alone."""
+        batch = self.batch
+        return batch._replace(
+            messages=[batch.messages[self.number]],
+            attempts=batch.attempts if self.number == 0 else 0,
+            ids=[batch.offset_of(self.number)],
+        )
 
-class _Lease:
-    """The messages of a partition that the broker has not heard of."""
+
+class _LeasedMessages:
+    """The messages of one lease of a partition."""
 
     def __init__(self) -> None:
-        self.open: Final[deque[_Message]] = deque()
-        self.waiting: Final[deque[_Message]] = deque()  # for a lane
-        self.keys: Final[dict[Key | None, tuple[Lane, _Message]]] = {}  # who has the last of each
+        self.unacknowledged: Final[deque[_LaneMessage]] = deque()
+        self.waiting: Final[deque[_LaneMessage]] = deque()  # those that no lane has taken
+        # For each key, the latest message that a lane has taken, until it is handled.
+        self.in_progress: Final[dict[Key | None, _LaneMessage]] = {}
+
+    def has_next_for(self, lane: Lane) -> bool:
+        """Tell whether a message waits, and no other lane has a message of its key."""
+        if not self.waiting:
+            return False
+        key = self.waiting[0].key
+        if key is None or key not in self.in_progress:
+            return True
+        return self.in_progress[key].lane is lane
 
 
 @final
 class Lanes:
     """The member that lanes share, and its messages."""
 
+    member: Member  # while there are lanes
+
     def __init__(self, broker: Broker, subscription: Subscription[Any]) -> None:
         self.lanes: Final[list[Lane]] = []
-        self.leases: Final[dict[tuple[int, int], _Lease]] = {}  # by partition and number
-        self._join = partial(broker.join, subscription, self.wake)
+        self.leases: Final[dict[_LeaseId, _LeasedMessages]] = {}
+        self._join_group = partial(broker.join, subscription, self.wake)
 
     def join(self, wake: Callable[[], None]) -> Member:
         """Add a lane. The first one joins the group."""
         if not self.lanes:
-            self.member: Member = self._join()
-        self.lanes.append(Lane(self, wake))
-        return self.lanes[-1]
+            self.member = self._join_group()
+        lane = Lane(self, wake)
+        self.lanes.append(lane)
+        return lane
 
     def wake(self) -> None:
         """Let all lanes look for messages."""
         for lane in self.lanes:
             lane.wake()
 
-    def read(self, lane: Lane) -> bool:
-        """Take a batch from the broker, for a lane that has found nothing."""
+    def read(self, reader: Lane) -> bool:
+        """Take a batch from the broker for a lane that has found nothing; say if there was one."""
         leases = self.leases.values()
-        if sum(len(it.open) for it in leases) - sum(len(it.held) for it in self.lanes) >= _MOST:
+        unacknowledged = sum(len(lease.unacknowledged) for lease in leases)
+        held = sum(len(lane.held) for lane in self.lanes)
+        if unacknowledged - held >= _MAX_WAITING:
             return False
-        # What another member has left comes alone, so that it uses up no attempts of its
-        # neighbours.
-        is_alone = not lane.held and any(it.open[0].batch.attempts for it in leases)
-        batch = self.member.take(ahead=not is_alone)
-        if batch is not None:
-            lease = self.leases.setdefault((batch.partition, batch.lease), _Lease())
-            messages = [_Message(batch, number) for number in range(len(batch.messages))]
-            lease.open.extend(messages)
-            lease.waiting.extend(messages)
-        return batch is not None
+        # A message that another member has left is handled alone. If it fails again, it must not
+        # use up the attempts of the messages after it.
+        is_retrying = not reader.held and any(
+            lease.unacknowledged[0].batch.attempts for lease in leases
+        )
+        batch = self.member.take(ahead=not is_retrying)
+        if batch is None:
+            return False
+        lease = self.leases.setdefault(_lease_id(batch), _LeasedMessages())
+        messages = [
+            _LaneMessage(batch, number, key) for number, (_, key) in enumerate(batch.messages)
+        ]
+        lease.unacknowledged.extend(messages)
+        lease.waiting.extend(messages)
+        return True
 
-    def report(self, place: tuple[int, int], outputs: list[Output]) -> None:
+    def acknowledge_handled(self, lease_id: _LeaseId, outputs: list[Output]) -> None:
         """Acknowledge the first messages of a lease as far as they are handled, or renew it."""
-        messages = self.leases[place].open
+        messages = self.leases[lease_id].unacknowledged
         while messages:
-            batch, handled = messages[0].batch, messages[0].number
+            batch = messages[0].batch
+            handled = messages[0].number
             while messages and messages[0].batch is batch and messages[0].outputs is not None:
-                outputs += messages.popleft().outputs or ()
+                outputs.extend(messages[0].outputs)
+                messages.popleft()
                 handled += 1
-            if self.member.acknowledge(batch, handled, outputs):
+            may_continue = self.member.acknowledge(batch, handled, outputs)
+            if may_continue:
                 return
             if handled < len(batch.messages):
-                break
+                break  # the lease has ended; otherwise only the batch has
             outputs = []
-        self.drop(place)
+        self.drop(lease_id)
 
-    def drop(self, place: tuple[int, int]) -> None:
+    def drop(self, lease_id: _LeaseId) -> None:
         """Forget a lease."""
-        for message in self.leases.pop(place).open:
-            for output in message.outputs or ():
-                output.done(False)  # noqa: FBT003 - it is not stored
+        for message in self.leases.pop(lease_id).unacknowledged:
+            _discard(message.outputs or ())
 
 
 @final
@@ -109,71 +159,76 @@ class Lane:
 
     def __init__(self, shared: Lanes, wake: Callable[[], None]) -> None:
         self.wake: Final = wake
-        self.held: Final[dict[tuple[int, int, int], _Message]] = {}  # by `_name`
+        # What it has taken and not handled yet, by lease and offset.
+        self.held: Final[dict[tuple[_LeaseId, int], _LaneMessage]] = {}
         self._shared = shared
 
     def take(self, *, ahead: bool = False) -> Batch | None:
         """Return the next message whose key no other lane has."""
         leases = self._shared.leases
-        for place, lease in leases.items():
-            if lease.waiting:
-                batch, number = lease.waiting[0].batch, lease.waiting[0].number
-                key = batch.messages[number][1]
-                if key is None or key not in lease.keys or lease.keys[key][0] is self:
-                    message = self.held[*place, batch.offset_of(number)] = lease.waiting.popleft()
-                    lease.keys[key] = self, message
-                    leases[place] = leases.pop(place)  # the others come first next time
-                    self._shared.wake()
-                    attempts, ids = 0 if number else batch.attempts, [batch.offset_of(number)]
-                    return batch._replace(
-                        messages=[batch.messages[number]], attempts=attempts, ids=ids
-                    )
-        return self.take(ahead=ahead) if self._shared.read(self) else None
+        for lease_id, lease in leases.items():
+            if lease.has_next_for(self):
+                message = lease.waiting.popleft()
+                message.lane = self
+                self.held[lease_id, message.batch.offset_of(message.number)] = message
+                lease.in_progress[message.key] = message
+                # It moves to the end, so that the other partitions come first next time.
+                leases[lease_id] = leases.pop(lease_id)
+                self._shared.wake()
+                return message.as_batch()
+        if self._shared.read(self):
+            return self.take(ahead=ahead)
+        return None
 
     def acknowledge(self, batch: Batch, handled: int, outputs: Sequence[Output] = ()) -> bool:
         """Note that the message is handled; with 0, renew the lease."""
-        shared, name = self._shared, _name(batch)
-        message, lease = self.held[name], shared.leases.get(name[:2])
-        # Without *handled* it is the count of a try, which brokers keep only of the first message.
-        if lease is None or not (handled or lease.open[0] is message):
-            for output in outputs:
-                output.done(False)  # noqa: FBT003 - it is not stored
-            outputs = ()
-        if lease is not None:
-            if handled:
-                message.outputs, outputs = outputs, ()
-                if lease.keys.get(batch.messages[0][1]) == (self, message):
-                    del lease.keys[batch.messages[0][1]]
-            shared.report(name[:2], list(outputs))
-        if handled or name[:2] not in shared.leases:
-            del self.held[name]
+        shared = self._shared
+        lease_id = _lease_id(batch)
+        position = (lease_id, batch.offset_of(0))
+        message = self.held[position]
+        lease = shared.leases.get(lease_id)
+        if lease is None:
+            _discard(outputs)
+        elif handled:
+            message.outputs = outputs
+            if lease.in_progress.get(message.key) is message:
+                del lease.in_progress[message.key]
+            shared.acknowledge_handled(lease_id, [])
+        elif lease.unacknowledged[0] is message:
+            shared.acknowledge_handled(lease_id, list(outputs))
+        else:
+            # The output counts an attempt, which brokers do only for the first message.
+            _discard(outputs)
+            shared.acknowledge_handled(lease_id, [])
+        if handled or lease_id not in shared.leases:
+            del self.held[position]
             shared.wake()
-        return name in self.held
+        return position in self.held
+
+    def _message_of(self, batch: Batch) -> _LaneMessage:
+        return self.held[_lease_id(batch), batch.offset_of(0)]
 
     def dead_letter(self, batch: Batch, number: int, reason: str) -> Output:
         """Return the output that stores the message as a dead letter."""
-        message = self.held[_name(batch)]
+        message = self._message_of(batch)
         return self._shared.member.dead_letter(message.batch, message.number + number, reason)
 
     def count_attempt(self, batch: Batch, number: int) -> Output:
-        """Return the output that counts another try of the message."""
-        message = self.held[_name(batch)]
+        """Return the output that counts another attempt at the message."""
+        message = self._message_of(batch)
         return self._shared.member.count_attempt(message.batch, message.number + number)
 
     def leave(self, *, is_tried: bool = True) -> None:
         """Leave the messages to the other lanes. The last one leaves the group."""
         shared = self._shared
         shared.lanes.remove(self)
-        for name, message in reversed(self.held.items()):
-            if (lease := shared.leases.get(name[:2])) is not None:
+        for message in reversed(self.held.values()):
+            lease = shared.leases.get(_lease_id(message.batch))
+            if lease is not None:
                 lease.waiting.appendleft(message)
-                lease.keys.pop(message.batch.messages[message.number][1], None)
+                lease.in_progress.pop(message.key, None)
         shared.wake()
         if not shared.lanes:
-            for place in list(shared.leases):
-                shared.drop(place)
+            for lease_id in list(shared.leases):
+                shared.drop(lease_id)
             shared.member.leave(is_tried=is_tried)
-
-
-def _name(batch: Batch) -> tuple[int, int, int]:
-    return batch.partition, batch.lease, batch.ids[0]

@@ -19,24 +19,29 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
 
 
-def _publish(operation: Publish, fiber: Fiber) -> Any:
+def _publish(operation: Publish, fiber: Fiber) -> object:
     """Publish a message; if the broker needs time, its end resumes the fiber."""
     system = fiber.owner.system
     sender = fiber.owner.front if isinstance(fiber.owner, Cell) else None
-    topic = topics_of(system).with_system_codec(operation.topic)
-    waits = topics_of(system).broker.publish(topic, operation.message, operation.key, sender)
-    return None if waits is None else await_in_task(fiber, waits, operation)
+    subscriptions = topics_of(system)
+    topic = subscriptions.with_system_codec(operation.topic)
+    stored = subscriptions.broker.publish(topic, operation.message, operation.key, sender)
+    if stored is None:
+        return None
+    return await_in_task(fiber, stored, operation)
 
 
 def _subscribers(operation: Subscribers, fiber: Fiber) -> tuple[ActorRef[Any], ...]:
     """List the actors that have subscribed."""
-    found = topics_of(fiber.owner.system).route(operation.topic.name)
-    return tuple(each.ref for each in found if isinstance(each, Cell))
+    subscribers = topics_of(fiber.owner.system).route(operation.topic.name)
+    return tuple(subscriber.ref for subscriber in subscribers if isinstance(subscriber, Cell))
 
 
 def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
     """Let an actor receive messages of topics, or no longer."""
-    owner, system, ref = fiber.owner, fiber.owner.system, operation.ref
+    owner = fiber.owner
+    system = owner.system
+    ref = operation.ref
     cell: Cell | None
     if ref is not None:
         cell = receiver(system, ref)
@@ -63,7 +68,7 @@ def _late(operation: Late, fiber: Fiber) -> None:
     system.dead_letter(operation.item, "join", operation.describe(), dead_letters.LATE)
 
 
-TOPICS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+TOPICS: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
     Publish: _publish,
     Subscribers: _subscribers,
     Subscribe: _subscribe,

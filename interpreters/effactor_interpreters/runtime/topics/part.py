@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
@@ -13,7 +13,7 @@ from effactor.programs._operation import remote_address
 from effactor.topics._broker import Broker
 from effactor.topics._topic import Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
-from effactor_interpreters.runtime.topics.messages import Buffer, Membership, Messages
+from effactor_interpreters.runtime.topics.message_loops import BufferSource, GroupSource, Messages
 from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class Topics(Part):
     """Connects a system to its broker, and disconnects it at the shutdown.
 
     Attributes:
-        subscriptions: None until they are needed: they take an event loop, and most systems have
+        subscriptions: None until they are needed: they need an event loop, and most systems have
             no topics.
     """
 
@@ -77,15 +77,15 @@ class Topics(Part):
         subscriber = cell.declares_for
         if subscriber is None:
             return
-        chosen: Any = cell.actor.subscriptions()  # whatever its annotation says
+        chosen = cast("object", cell.actor.subscriptions())  # users may ignore the annotation
         if not isinstance(chosen, Iterable):
             kind = type(cell.actor).__name__
             raise TypeError(
                 f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
             )
-        self.subscribe_all(subscriber, [*cell.behavior.topics, *chosen])
+        self.subscribe_all(subscriber, [*cell.behavior.topics, *cast("Iterable[object]", chosen)])
 
-    def subscribe_all(self, cell: Cell, topics: list[Any]) -> None:
+    def subscribe_all(self, cell: Cell, topics: list[object]) -> None:
         """Subscribe an actor to topics and subscriptions."""
         for wanted in topics:
             topics_of(self._system).subscribe(subscription_of("subscriptions", wanted), cell)
@@ -121,12 +121,12 @@ class Topics(Part):
     @override
     def closing(self) -> None:
         if self.subscriptions is not None:
-            self.subscriptions.end()
+            self.subscriptions.end_loops()
 
     @override
     def closed(self) -> None:
         if self.subscriptions is not None:
-            self.subscriptions.ended()
+            self.subscriptions.detach()
 
     @override
     async def finish(self) -> None:
@@ -138,12 +138,11 @@ class Topics(Part):
         if name != _LAG or self.subscriptions is None:
             return []
         readings: list[Reading] = []
-        for topic, group_name in list(self.subscriptions.groups):
+        for topic, group_name in list(self.subscriptions.joined_groups):
             group = await self.subscriptions.broker.group(topic, group_name)
             if group:
-                readings.append(
-                    Reading(sum(group.behind), {_TOPIC: group.topic, _GROUP: group.name})
-                )
+                attributes = {_TOPIC: group.topic, _GROUP: group.name}
+                readings.append(Reading(sum(group.behind), attributes))
         return readings
 
 
@@ -156,5 +155,5 @@ def open_messages(
     subscriptions = topics_of(system)
     count("messages", "capacity", capacity)
     if subscription.group is None:
-        return Messages(Buffer(subscriptions, subscription, capacity))
-    return Messages(Membership(subscriptions, subscription))
+        return Messages(BufferSource(subscriptions, subscription, capacity))
+    return Messages(GroupSource(subscriptions, subscription))

@@ -1,10 +1,13 @@
-"""`Messages`: published messages for code outside of actors, `async for message in ...`."""
+"""`Messages`: published messages for code outside of actors, as in `system.messages(topic)`.
+
+Its source is a buffer that the broker fills, or else a member of a consumer group.
+"""
 
 from __future__ import annotations
 
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from typing_extensions import override
 
@@ -29,7 +32,7 @@ class Messages(Pulled[Any]):
     In a consumer group, a message is acknowledged when the loop takes the next one.
     """
 
-    def __init__(self, source: Buffer | Membership) -> None:
+    def __init__(self, source: _MessageSource) -> None:
         super().__init__()
         self._source = source
 
@@ -38,7 +41,7 @@ class Messages(Pulled[Any]):
         """Return the messages that are there, or wait for some; None at the end."""
         source = self._source
         if source.has_more():
-            return source.there()
+            return source.take_available()
         if source.is_over:
             source.leave()
             return None
@@ -67,7 +70,7 @@ class Messages(Pulled[Any]):
             on_its_thread(source.system, source.leave)
 
 
-class _Source:
+class _MessageSource:
     """What a loop over messages takes them from."""
 
     def __init__(self, subscriptions: Subscriptions, subscription: Subscription[Any]) -> None:
@@ -75,20 +78,21 @@ class _Source:
         self.subscription = subscription
         self.system: System = subscriptions.system
         self.is_over: bool = self.system.closing
-        self.waiter: Future[Iterator[Any]] | None = None
+        self.waiter: Future[Iterator[object]] | None = None
         subscriptions.loops[self] = None
 
     def wake(self) -> None:
-        """Let the loop look again."""
-        waiter, self.waiter = self.waiter, None
+        """Resume the loop, if it waits."""
+        waiter = self.waiter
+        self.waiter = None
         if waiter is not None and not waiter.done():
-            waiter.set_result(self.there())
+            waiter.set_result(self.take_available())
 
     def has_more(self) -> bool:
         """Tell whether a message is there."""
         raise NotImplementedError
 
-    def there(self) -> Iterator[Any]:
+    def take_available(self) -> Iterator[object]:
         """Take the messages that are there, one by one."""
         raise NotImplementedError
 
@@ -108,7 +112,7 @@ class _Source:
 
 
 @final
-class Buffer(_Source):
+class BufferSource(_MessageSource):
     """Messages that have come and were not taken yet, without a group."""
 
     def __init__(
@@ -116,10 +120,10 @@ class Buffer(_Source):
     ) -> None:
         super().__init__(subscriptions, subscription)
         self._capacity = capacity
-        self._messages: deque[Any] = deque()
+        self._messages: deque[object] = deque()
         subscriptions.subscribe(subscription, self)
 
-    def published(self, name: str, message: Any) -> None:
+    def published(self, name: str, message: object) -> None:
         """Keep a message, if there is room."""
         if len(self._messages) < self._capacity:
             self._messages.append(message)
@@ -136,7 +140,7 @@ class Buffer(_Source):
         return bool(self._messages)
 
     @override
-    def there(self) -> Iterator[Any]:
+    def take_available(self) -> Iterator[object]:
         while self._messages:
             yield self._messages.popleft()
 
@@ -146,8 +150,15 @@ class Buffer(_Source):
         self.subscriptions.unsubscribe(self.subscription, self)
 
 
+class _TakenBatch(NamedTuple):
+    """A batch that has messages which are not acknowledged yet."""
+
+    batch: Batch
+    taken_before: int  # how many messages the loop had taken before its first one
+
+
 @final
-class Membership(_Source):
+class GroupSource(_MessageSource):
     """The messages of a consumer group."""
 
     def __init__(self, subscriptions: Subscriptions, subscription: Subscription[Any]) -> None:
@@ -155,9 +166,8 @@ class Membership(_Source):
         self._batch: Batch | None = None
         self._next = 0  # the message of the batch that comes next
         self._taken = 0  # how many messages have been taken from all batches
-        self._acknowledged = 0
-        # Of which messages are still to be acknowledged, each with how many were taken before it.
-        self._open: deque[tuple[Batch, int]] = deque()
+        self._acknowledged = 0  # how many of these
+        self._open: deque[_TakenBatch] = deque()
         self._member = subscriptions.join(subscription, self.wake)
 
     @override
@@ -166,29 +176,35 @@ class Membership(_Source):
             return False
         if self._batch is not None and self._next < len(self._batch.messages):
             return True
-        # For a step that takes messages together, they may come before the last are acknowledged.
-        self._batch, self._next = self._member.take(ahead=bool(self._open), pauses=True), 0
-        if self._batch is not None:
-            self._open.append((self._batch, self._taken))
-        return self._batch is not None
+        # A step of a stream may collect messages, and so need more before it acknowledges any.
+        self._batch = self._member.take(ahead=bool(self._open), pauses=True)
+        self._next = 0
+        if self._batch is None:
+            return False
+        self._open.append(_TakenBatch(self._batch, self._taken))
+        return True
 
     @override
-    def there(self) -> Iterator[Any]:
+    def take_available(self) -> Iterator[object]:
         """Take the messages of one batch, so that they can be acknowledged before the next one."""
         batch = self._batch if self.has_more() else None
         if batch is None:
             return
         while self._batch is batch and self._next < len(batch.messages) and not self.is_over:
-            found = self._member.decoded(batch, self._next)
-            if not found and self._member.ended.done():
+            decoded = self._member.decoded(batch, self._next)
+            if not decoded and self._member.ended.done():
                 self.end()
                 return
-            is_first = not self._next
+            is_first = self._next == 0
             self._next += 1
             self._taken += 1
-            if found and not (is_first and self._member.is_dead_lettered(batch, found[0])):
-                yield found[0]
-            elif self._acknowledged == self._taken - 1:
+            if decoded:
+                (message,) = decoded
+                is_dead_letter = is_first and self._member.is_dead_lettered(batch, message)
+                if not is_dead_letter:
+                    yield message
+                    continue
+            if self._acknowledged == self._taken - 1:
                 # No handler gets this message, so acknowledge it now, not after the next one.
                 self._acknowledge(self._taken)
 
@@ -197,13 +213,13 @@ class Membership(_Source):
         return partial(self._acknowledge, self._taken)
 
     def _acknowledge(self, handled: int) -> None:
-        """Say that the first messages, so many of all that have been taken, have been handled."""
+        """Acknowledge the first *handled* messages, counted over all batches."""
         while handled > self._acknowledged and self._open:
-            batch, before = self._open[0]
-            number = min(handled - before, len(batch.messages))
-            goes_on = self._member.acknowledge(batch, number)
-            self._acknowledged = before + number
-            if goes_on:
+            batch, taken_before = self._open[0]
+            number = min(handled - taken_before, len(batch.messages))
+            may_continue = self._member.acknowledge(batch, number)
+            self._acknowledged = taken_before + number
+            if may_continue:
                 return
             self._open.popleft()
             if batch is self._batch:
