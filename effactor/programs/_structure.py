@@ -135,6 +135,8 @@ def advice_for(value: object) -> str | None:
         return AWAITABLE_ADVICE
     if isinstance(value, BaseContainer):
         return CONTAINER_ADVICE
+    if inspect.isgenerator(value):
+        return "decorate its function with @program"
     if type(value).__name__ == "Again":  # by name, because its module imports this one
         return 'return it as the result: "return Again(program)", or pure(Again(program))'
     return None

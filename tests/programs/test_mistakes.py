@@ -145,6 +145,11 @@ def test_combinators_name_the_same_cures(name: str, cure: str, operands: dict[st
         _ = gather([operands[name]])
 
 
+def test_the_call_of_an_undecorated_generator_function_names_the_decorator() -> None:
+    with pytest.raises(TypeError, match="decorate its function with @program"):
+        run_free(cast("Program[object]", undecorated(pure(1))))
+
+
 def test_other_errors_of_a_block_stay_as_they_are() -> None:
     number: Any = 3
 
