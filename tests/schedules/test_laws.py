@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import operator
 import pickle
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -44,6 +43,14 @@ leaves: st.SearchStrategy[AnySchedule] = st.one_of(
 )
 
 
+def both(left: AnySchedule, right: AnySchedule) -> AnySchedule:
+    return left & right
+
+
+def either(left: AnySchedule, right: AnySchedule) -> AnySchedule:
+    return left | right
+
+
 def in_turn(first: AnySchedule, second: AnySchedule) -> AnySchedule:
     return first.then(second)
 
@@ -58,8 +65,8 @@ def limited_to(schedule: AnySchedule, limit: float) -> AnySchedule:
 
 def combine(inner: st.SearchStrategy[AnySchedule]) -> st.SearchStrategy[AnySchedule]:
     return st.one_of(
-        st.builds(operator.and_, inner, inner),
-        st.builds(operator.or_, inner, inner),
+        st.builds(both, inner, inner),
+        st.builds(either, inner, inner),
         st.builds(in_turn, inner, inner),
         st.builds(only_while, inner, st.sampled_from([is_even, is_small])),
         st.builds(limited_to, inner, seconds),
