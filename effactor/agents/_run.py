@@ -20,14 +20,13 @@ from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
-from effactor_interpreters.runtime.asking.ask import join
 from effactor_interpreters.runtime.asking.reply_consumers import (
     Iterated,
     Loop,
     ask_stream,
     on_its_thread,
 )
-from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
 from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome

@@ -33,21 +33,21 @@ from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
-    Pending,
+    PendingAsk,
     ask_nowait,
-    awaiting,
-    join,
+    begin_waiting,
     pending_reply,
     send_ask,
     tell_in_envelope,
-    time_to_wait,
 )
+from effactor_interpreters.runtime.asking.asker import time_to_wait
 from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream
 from effactor_interpreters.runtime.handling.driver import UNFINISHED
-from effactor_interpreters.runtime.handling.middleware import timed_program
+from effactor_interpreters.runtime.handling.slow_handlers import timed_program
 from effactor_interpreters.runtime.handling.task_fallback import process_in_task
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import start_grace_period
+from effactor_interpreters.runtime.lifecycle.join import join
 from effactor_interpreters.runtime.lifecycle.stopping import close, stop_cell, stop_idle, stopped
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
@@ -70,7 +70,7 @@ from effactor_interpreters.runtime.turns.current_task import (
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import SendOptions
@@ -90,6 +90,8 @@ class ActorCell(Cell):
         super().__init__(system, parent, variables)
         self.ref = ActorRef(path, system.incarnation, self)
         self.adopt(actor)
+
+    # ------------------------------------------------------------ for agents
 
     def next_task_id(self) -> str:
         """Name a task that has no id, unlike any other of the system."""
@@ -111,37 +113,43 @@ class ActorCell(Cell):
             return None
         return partial(configuration.dispatcher.run, self, envelope, method)
 
+    # ------------------------------------------------------------ asking and telling
+
     async def ask(
         self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for its reply."""
         system = self.system
-        if timeout is None:
-            timeout = system.ask_timeout
-        if (
+        is_simple = (
             timeout is None
             and options is None
+            and system.ask_timeout is None
+            and not system.limits
+            and system.native  # so the current task is the cell of a handler that asks
+            and getattr(current_tasks.get(system.loop), "time_limit", None) is None
+        )
+        if (
+            is_simple
             and self.is_plain
             and self.state == IDLE
             and type(message) in self.behavior.every
             and system.pool
-            and not system.limits
-            and getattr(current_tasks.get(system.loop), "time_limit", None) is None
             and system.time_slice.has_time()
         ):
-            # Shortcut of `send_ask`. Without it such an ask takes a quarter longer.
+            # A shortcut past the checks of `send_ask`, which would add a quarter to such an ask.
             answer = self.take_turn((self, None, message), None)
             if type(answer) not in UNFINISHED:
                 return answer
-            answer = Pending(pending_reply(self, message, None, answer))
+            answer = PendingAsk(pending_reply(self, message, None, answer))
         else:
-            timeout = time_to_wait(system, "ask", timeout, options)
+            if not is_simple:
+                timeout = time_to_wait(system, "ask", timeout, options)
             answer = send_ask(self, message, None, timeout, options)
-            if type(answer) is not Pending:
+            if type(answer) is not PendingAsk:
                 return answer
         reply = answer.reply
         asker = system.current_cell() if reply.__class__ is Wait else None
-        timer = awaiting(self, reply, message, timeout, asker, answer.spent)
+        timer = begin_waiting(self, answer, message, timeout, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
         try:
             return await (reply if asker is None else wait_for(reply))
@@ -152,13 +160,7 @@ class ActorCell(Cell):
             if timer is not None:
                 timer.cancel()
 
-    def ask_nowait(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
-    ) -> Awaitable[Any]:
-        """Send a message at once; the result is a future of its reply."""
-        return ask_nowait(self, message, timeout, options)
-
-    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+    async def tell(self, message: object, options: SendOptions | None = None) -> None:
         """Send a message."""
         system = self.system
         system.told += 1
@@ -167,12 +169,12 @@ class ActorCell(Cell):
         tell_in_envelope(self, message, options, "tell")
 
     @override
-    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+    def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
         """Send a message."""
         tell_in_envelope(self, message, options)
 
     @override
-    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(self, message: object, options: SendOptions | None, fiber: Fiber | None) -> Any:
         """Tell a message, for a program or a coroutine.
 
         Returns:
@@ -180,11 +182,12 @@ class ActorCell(Cell):
         """
         self.tell_nowait(message, options)
 
+    ask_nowait = ask_nowait
     ask_stream = ask_stream
-
     tell_threadsafe = tell_from_thread
-
     ask_threadsafe = ask_from_thread
+
+    # ------------------------------------------------------------ running handlers and programs
 
     @override
     def process(self, inbox: Any) -> None:
@@ -201,8 +204,9 @@ class ActorCell(Cell):
     @override
     def crashed(self, error: BaseException) -> None:
         """Stop at once: KeyboardInterrupt and its like are for the whole process."""
-        for _slot, driver in () if self.own_router is None else self.own_router.cut_off():
-            driver.close()
+        if self.own_router is not None:
+            for _routee, driver in self.own_router.cut_off():
+                driver.close()
         for child in list(self.children.values()):
             child.crashed(error)
             if child.driver is not None:
@@ -213,7 +217,7 @@ class ActorCell(Cell):
     @override
     @coroutine
     def finish(
-        self, work: Any, message: Any = NO_MESSAGE, time_limit: float | None = None
+        self, work: Any, message: object = NO_MESSAGE, time_limit: float | None = None
     ) -> Steps[Any]:
         """Finish a program or coroutine that a handler or hook returned, in the driver.
 
@@ -244,31 +248,26 @@ class ActorCell(Cell):
         fiber = self.system.new_fiber(self.system.table, self)
         if time_limit is not None:
             fiber.deadline = FiberDeadline(time_limit, reaches=False)
-        if self.system.slow is None:
-            outcome = fiber.start(program)
-        else:
-            outcome = timed_program(self, fiber.start, program)
+        outcome = timed_program(self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for(ProgramWait(fiber))
         return answer_of(outcome)
 
     def run_fiber(self, fiber: Fiber) -> None:
-        """Let a program that runs as this actor go on now; after a crash, never."""
+        """Let a program that runs as this actor continue now; after a crash, never."""
+        take_step = partial(timed_program, self)
         if self.system.native:
-            self.run_beside(self._fiber_turn, fiber)
+            self.run_beside(take_step, fiber.turn)
         else:
-            with acting(self):
-                self.run_beside(self._fiber_turn, fiber)
+            with acting(self):  # the cell cannot be the current task
+                self.run_beside(take_step, fiber.turn)
 
-    def _fiber_turn(self, fiber: Fiber) -> None:
-        if self.system.slow is None:
-            fiber.turn()
-        else:
-            timed_program(self, fiber.turn)
+    # ------------------------------------------------------------ as an asyncio task
 
     def add_done_callback(self, function: Callable[[Any], object], *, context: Any = None) -> None:
         """Call *function* with this object when the actor has stopped, as a task does."""
-        callback, front = EndCallback(self, function, context), self.front
+        callback = EndCallback(self, function, context)
+        front = self.front
         if front.state == STOPPED:
             callback.set_result(None)
         else:
@@ -279,11 +278,13 @@ class ActorCell(Cell):
         extras = self.front.extras
         before = extras.joiners
         extras.joiners = {
-            each: None
-            for each in before
-            if type(each) is not EndCallback or each.function != function
+            joiner: None
+            for joiner in before
+            if type(joiner) is not EndCallback or joiner.function != function
         }
         return len(before) - len(extras.joiners)
+
+    # ------------------------------------------------------------ stopping
 
     async def stop(self, mode: HowToStop) -> None:
         """Ask the actor to stop."""
@@ -308,7 +309,7 @@ class ActorCell(Cell):
         await join(self)
 
 
-def _not_a_reply(cell: Cell, message: Any, generator: Any) -> TypeError:
+def _not_a_reply(cell: Cell, message: object, generator: Any) -> TypeError:
     """Make the error of a handler that returns an async generator instead of being one."""
     what = "a hook" if message is NO_MESSAGE else f"the handler for {type(message).__name__}"
     return TypeError(

@@ -34,7 +34,12 @@ from effactor_interpreters.fibers.outcomes import (
 )
 from effactor_interpreters.fibers.parallel import foretell
 from effactor_interpreters.runtime.actors.spawning import create
-from effactor_interpreters.runtime.asking.ask import awaiting, expire, pending_reply
+from effactor_interpreters.runtime.asking.ask import (
+    PendingAsk,
+    begin_waiting,
+    expire,
+    pending_reply,
+)
 from effactor_interpreters.runtime.handling.driver import UNFINISHED, Raised
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell, stop_idle
@@ -387,7 +392,7 @@ def _wait(ask: EphemeralAsk, cell: Cell, reply: Any) -> EphemeralAsk:
     # As for any ask: what a branch waits for is no lasting deadlock.
     asker = owner if ask.parent is None and isinstance(owner, Cell) else None
     try:
-        awaiting(cell, reply, ask.node.message, cell.system.ask_timeout, asker)
+        begin_waiting(cell, PendingAsk(reply), ask.node.message, cell.system.ask_timeout, asker)
     except Deadlock as deadlock:
         ask.pending = None
         ask.replied(DEFECT, deadlock)

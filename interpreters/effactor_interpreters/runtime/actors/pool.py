@@ -60,8 +60,8 @@ class PoolRouter(Router):
         super().__init__(front, 0)
         self._create_worker = create_worker
         self._pool = pool
-        self._workers: Behavior | None = None  # how its workers behave, once there was one
-        self._knows_policy = False
+        self._worker_behavior: Behavior | None = None  # how its workers behave, once there was one
+        self._has_had_a_worker = False
 
     @property
     @override
@@ -72,7 +72,7 @@ class PoolRouter(Router):
     @override
     def behavior(self) -> Behavior:
         # The front has no handlers of its own.
-        return self._workers or super().behavior
+        return self._worker_behavior or super().behavior
 
     @override
     @coroutine
@@ -80,28 +80,28 @@ class PoolRouter(Router):
         """Start the workers."""
         system = self.front.system
         for number in range(1, self._pool.size + 1):
-            made = self._create_worker(self, self._pool.worker, str(number))
-            worker = cast("Worker", made)
+            worker = cast("Worker", self._create_worker(self, self._pool.worker, str(number)))
             if worker.starting:
                 wait = Wait(worker, START_OF)
                 system.world.deliver(worker, Question((START, wait)))
                 yield from wait_for(wait)
             if number == 1:
-                self._workers = type(worker.actor).__effactor_behavior__  # a host may have told it
+                # The class of a worker on a host is known only now that it has started.
+                self._worker_behavior = type(worker.actor).__effactor_behavior__
             self.routees[worker] = None
             self._idle[worker] = None
-            when_stopped(worker, Callback(partial(self._left, worker)))
+            when_stopped(worker, Callback(partial(self._worker_stopped, worker)))
 
     def new_worker(self, actor: Actor[Any], path: str) -> Worker:
         """Make the cell of a worker. The first one that the pool ever has speaks for all."""
-        worker = Worker(self, actor, path, is_first=not self._knows_policy)
+        worker = Worker(self, actor, path, is_first=not self._has_had_a_worker)
         if not self.routees:
-            self._look_at(worker)
+            self._adopt_class_of(worker)
         return worker
 
-    def _look_at(self, worker: Worker) -> None:
+    def _adopt_class_of(self, worker: Worker) -> None:
         """Check the workers' class, and apply its stop policy to the pool as a whole."""
-        self._workers = worker.behavior
+        self._worker_behavior = worker.behavior
         configuration = self.front.settings
         kind = type(worker.actor)
         declared = kind.__effactor_props__
@@ -119,11 +119,12 @@ class PoolRouter(Router):
         name = configuration.props.dispatcher
         if name:
             dispatchers_of(self.front.system).find(name, worker)  # which may refuse it
-        if not self._knows_policy:
-            self._knows_policy = True
+        if not self._has_had_a_worker:
+            self._has_had_a_worker = True
             configuration.policy = policy_of(worker, worker.actor.stop_policy())
             configuration.settle()
-            configuration.is_bare &= not worker.behavior.reads_envelopes
+            if worker.behavior.reads_envelopes:
+                configuration.is_bare = False
 
     @override
     def retire(self) -> None:
@@ -142,12 +143,12 @@ class PoolRouter(Router):
     def kill(self, reason: str) -> None:
         """Do nothing: a more urgent stop reaches the workers as children of the front."""
 
-    def _left(self, worker: Worker, _result: object) -> None:
+    def _worker_stopped(self, worker: Worker, _result: object) -> None:
         """Learn that a worker has stopped; without workers the pool stops, too."""
         if worker not in self.routees:
             return
         del self.routees[worker]
         self._idle.pop(worker, None)
-        self._look()
+        self._notify_if_quiet()
         if not self.routees:
             stop_by_policy(self.front, "its last worker stopped")

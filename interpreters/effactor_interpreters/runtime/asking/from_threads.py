@@ -11,7 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.asking.ask import ask_nowait, ask_seconds
+from effactor_interpreters.runtime.asking.ask import ask_nowait
+from effactor_interpreters.runtime.asking.asker import ask_seconds
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from asyncio import CancelledError, Future
-from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
 from functools import partial
 from threading import get_ident
@@ -11,9 +10,8 @@ from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
 
 from typing_extensions import TypeVar, override
 
-from effactor.actors._envelope import SendOptions
 from effactor.streams._stream import unacknowledged
-from effactor_interpreters.runtime.asking.ask import Asker, ask_seconds, limit_of
+from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import outsider
 from effactor_interpreters.runtime.asking.streamed_reply import Stream
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -29,6 +27,9 @@ from effactor_interpreters.runtime.state.replies import (
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterator
+
+    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replies import Link

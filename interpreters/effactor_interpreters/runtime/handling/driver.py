@@ -1,10 +1,16 @@
 """Drivers: pooled coroutines that take messages from mailboxes and run their handlers.
 
-Sending to a running coroutine costs a third of starting one and catching its
-StopIteration, so a system keeps a pool of drivers. A driver gets one request after another. A
-request is a cell with its inbox, of which the driver handles a batch; or one ask, which
-is handled on the sender's stack. A driver yields `DONE` between requests; anything
-else that it yields is what the handler waits for.
+Sending to a running coroutine costs a third of starting one and catching its `StopIteration`, so a
+system keeps a pool of drivers. A driver gets one request after another. A request is a triple of a
+cell, an inbox and an item, of which one of the last two is None:
+
+* With an inbox, the driver handles a batch of it. Each ask in there has a reply object.
+* With an item, it handles this one ask on the sender's stack. The ask gets a reply object only if
+  its handler waits. Otherwise the answer is left in the driver.
+
+That is why a handler has two ways to end here. One way would need a reply object for every ask.
+
+A driver yields `DONE` between requests. Anything else that it yields is what the handler waits for.
 """
 
 from __future__ import annotations
@@ -19,11 +25,16 @@ from effactor.actors._message import PLAIN
 from effactor.errors import ActorStopped
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
-from effactor_interpreters.runtime.handling.middleware import receive
+from effactor_interpreters.runtime.handling.receiving import receive
 from effactor_interpreters.runtime.lifecycle.supervision import supervise
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, item_of
+from effactor_interpreters.runtime.state.envelope import (
+    MessageEnvelope,
+    Question,
+    item_of,
+    unpack_item,
+)
 from effactor_interpreters.runtime.state.handler_outcomes import (
     COROUTINE,
     STASHED,
@@ -35,13 +46,14 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     note_handling,
 )
 from effactor_interpreters.runtime.state.replies import (
+    Reply,
     handler_ended,
     handler_failed,
     settle,
     time_limit_of,
 )
 from effactor_interpreters.runtime.state.stash import stash_message
-from effactor_interpreters.runtime.state.system import RESERVE
+from effactor_interpreters.runtime.state.system import RESERVE, System
 from effactor_interpreters.runtime.state.system_messages import Failure, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import DONE, RUNNING, STOPPED, Driver
@@ -50,15 +62,27 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.runtime.state.system import System
-
 
 BATCH: Final = 128
 """Messages of one cell that are handled before other cells get their turn."""
 
 BATCH_SECONDS: Final = 0.002
 """A batch of asks ends after this time, because each of their handlers may compute for long."""
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Raised:
+    """The answer of a handler that has raised on its sender's stack."""
+
+    error: BaseException
+
+
+UNFINISHED: Final = frozenset({Marker, Raised, Refusal})
+"""The types of those answers of a driver that are no replies."""
+
+_WRAPPERS: Final = frozenset({MessageEnvelope, Question})
+"""The types of those mailbox items that are not their own message."""
 
 
 def batch_steps(system: System) -> Iterator[None]:
@@ -68,18 +92,6 @@ def batch_steps(system: System) -> Iterator[None]:
         yield
         if system.time_slice.clock() >= deadline:
             return
-
-
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class Raised:
-    """The answer of a handler that raised on its sender's stack."""
-
-    error: BaseException
-
-
-UNFINISHED: Final = frozenset({Marker, Raised, Refusal})
-"""The types of those answers of a driver that are no replies."""
 
 
 def make_driver() -> Driver:
@@ -92,35 +104,38 @@ def make_driver() -> Driver:
 @coroutine
 def _drive(driver: Driver) -> Steps[None]:
     while True:
-        cell = inbox = message = answer = None
-        cell, inbox, message = yield DONE
+        cell = inbox = item = answer = None  # an idle driver must keep nothing alive
+        cell, inbox, item = yield DONE
         if inbox is not None:
             yield from batch(cell, inbox)
             continue
-        # Here, and not in a generator of its own, which would cost a fifth of an ask.
+        # This is no generator of its own, which would cost a fifth of an ask.
         try:
-            if type(message) is MessageEnvelope:
-                answer = yield from receive(message, cell)
+            if type(item) is MessageEnvelope:
+                answer = yield from receive(item, cell)
             else:
-                answer = cell.behavior.every[type(message)](cell.actor, message)
+                answer = cell.behavior.every[type(item)](cell.actor, item)
                 if type(answer) is COROUTINE:
                     answer = yield from answer
                 if type(answer) not in PLAIN and isinstance(answer, WORK):
                     if len(cell.system.pool) < RESERVE and isinstance(answer, Program):
-                        yield  # too deep for a program: it begins at the bottom of the stack
-                    answer = yield from cell.finish(answer, message, cell.time_limit)
+                        yield  # the stack is too deep for a program, which begins on the loop
+                    answer = yield from cell.finish(answer, item, cell.time_limit)
         except BaseException as error:
-            answer = _raised(cell, message, driver.reply, error)
+            answer = _raised_inline(cell, item, driver.reply, error)
             if answer is None:
                 raise
         if driver.reply is None:
             driver.answer = answer
         else:
-            conclude(cell, message, driver.reply, answer)
-            driver.message = driver.reply = None
+            conclude(cell, item, driver.reply, answer)
+            driver.message = None
+            driver.reply = None
 
 
-def _raised(cell: Cell, item: Any, reply: Reply | None, error: BaseException) -> Raised | None:
+def _raised_inline(
+    cell: Cell, item: object, reply: Reply | None, error: BaseException
+) -> Raised | None:
     """Deal with the error of an ask that began on its sender's stack; None if it ends a driver."""
     message = item.message if type(item) is MessageEnvelope else item
     if cell.state != RUNNING:
@@ -131,25 +146,28 @@ def _raised(cell: Cell, item: Any, reply: Reply | None, error: BaseException) ->
     if cell.killed is not None and isinstance(error, CancelledError):
         handler_ended(cell, message, reply, cell.killed)
         return Raised(ActorStopped(cell.full_path, message, cell.killed, delivered=True))
-    # Without the driver's frame: `traceback.clear_frames` would close the driver.
-    error.__traceback__ = error.__traceback__ and error.__traceback__.tb_next
+    if error.__traceback__ is not None:
+        # Leave out the driver's frame: `traceback.clear_frames` would close the driver.
+        error.__traceback__ = error.__traceback__.tb_next
     failure = as_raised(cell, message, error)
-    if not is_declared(message, failure) and not is_unhandled(cell, message, failure):
-        note_handling(cell, message, failure)
-        cell.front.fail_soon(Failure(failure, message, instance_of(cell.front)))
-        if reply is not None and reply.done():  # its sender has left
-            cell.system.world.report_failure(cell, message, failure)
-        elif reply is not None:
-            cell.system.make_ready(cell)  # it is supervised before its sender goes on
+    if is_declared(message, failure) or is_unhandled(cell, message, failure):
+        return Raised(failure)
+    note_handling(cell, message, failure)
+    cell.front.fail_soon(Failure(failure, message, instance_of(cell.front)))
+    if reply is not None and reply.done():  # its sender has left
+        cell.system.world.report_failure(cell, message, failure)
+    elif reply is not None:
+        cell.system.make_ready(cell)  # so that it is supervised before its sender continues
     return Raised(failure)
 
 
-def conclude(cell: Cell, item: Any, reply: Reply, answer: object) -> None:
-    """Give the answer of a driver to a sender that waits."""
+def conclude(cell: Cell, item: Any, reply: Reply | None, answer: object) -> None:
+    """Give the answer for a mailbox item to its sender; *reply* is None for a tell."""
     if type(answer) is Raised:
+        assert reply is not None
         handler_failed(reply, answer.error)
     elif type(answer) is Refusal:
-        refuse(cell, item.message, reply, answer, item)
+        refuse(cell, item.message, reply, answer, item)  # only envelopes are refused
     elif answer is STASHED:
         stash_message(cell, item, reply)
     else:
@@ -158,108 +176,90 @@ def conclude(cell: Cell, item: Any, reply: Reply, answer: object) -> None:
 
 @coroutine
 def batch(cell: Cell, inbox: Any) -> Steps[None]:
-    """Handle up to `BATCH` items of *inbox*, one after another; see `item_of`."""
-    actor, behavior = cell.actor, cell.behavior
-    handlers, coroutines = behavior.every, behavior.coroutine
-    waits = False
-    popleft = inbox.popleft
-    kind: Any = None  # type of the item before, whose handler is known
-    handler: Any = None
-    reply: Any = None
+    """Handle up to `BATCH` items of *inbox*, a deque or the like, one after another."""
     clock = cell.system.time_slice.clock
     deadline = clock() + BATCH_SECONDS
+    reply: Reply | None = None
+    item: Any
+    answer: Any
     for _ in range(BATCH):
-        # Unlike `batch_steps`, only after asks: reading the clock is a tenth of a tell.
+        # Unlike `batch_steps`, this reads the clock only after asks: it would be a tenth of a tell.
         if not inbox or (reply is not None and clock() >= deadline):
-            break
-        if cell.behavior is not behavior:  # `become`, or another instance
-            behavior, kind = cell.behavior, None
-            handlers, coroutines = behavior.every, behavior.coroutine
-        message: Any = popleft()
+            return
+        item = inbox.popleft()
         reply = None
-        if type(message) is not kind:
-            if type(message) is MessageEnvelope:
-                kind = handler = None  # what is no bare message is looked at each time
-                reply = message.reply
-                if reply is not None and reply.done():
-                    continue  # its sender has given up before the handler began
-            else:
-                kind = type(message)  # pyright: ignore[reportUnknownVariableType]
-                handler = handlers.get(kind)
-                if handler is None:
-                    kind = None
-                    if type(message) is Question:
-                        message, reply = message
-                        handler = handlers.get(type(message))  # pyright: ignore[reportUnknownArgumentType]
-                        if reply.done() and not isinstance(message, SystemMessage):
-                            continue
-                waits = type(message) in coroutines
+        if type(item) in _WRAPPERS:
+            item, reply = unpack_item(item)
+            if reply is not None and reply.done() and not isinstance(item, SystemMessage):
+                continue  # its sender has stopped waiting before the handler began
+        message = item  # what errors and supervision are told of
         try:
-            if handler is not None:
-                answer: Any = handler(actor, message)
-                if waits:
-                    answer = yield from answer  # pyright: ignore[reportUnknownVariableType]
-                if type(answer) not in PLAIN and isinstance(answer, WORK):  # pyright: ignore[reportUnknownArgumentType]
-                    answer = yield from cell.finish(answer, message, time_limit_of(reply))
-                    if answer is STASHED:
-                        stash_message(cell, message, reply)
-                        continue
-            elif type(message) is MessageEnvelope:
-                envelope, message = message, message.message
-                answer = yield from receive(envelope, cell)
-                actor = cell.actor
-                if answer is STASHED:
-                    stash_message(cell, envelope, reply)
-                    continue
-                if type(answer) is Refusal:
-                    refuse(cell, message, reply, answer, envelope)
-                    continue
-            elif isinstance(message, SystemMessage):
-                system_message, message = message, message.about
-                react = cell.system.wiring.reactions[type(system_message)]
-                answer = yield from react(cell, system_message)  # pyright: ignore[reportUnknownVariableType]
-                actor = cell.actor
-                if answer is STASHED:
-                    stash_message(cell, message, reply)
-                    continue
-            elif cell.behavior.resolve(type(message)):  # pyright: ignore[reportUnknownArgumentType]
-                inbox.appendleft(item_of(message, reply))
-                continue
+            if type(item) is MessageEnvelope:
+                message = item.message
+                answer = yield from receive(item, cell)
+            elif handler := cell.behavior.every.get(type(item)):
+                answer = handler(cell.actor, item)
+                if type(answer) is COROUTINE:
+                    answer = yield from answer
+                if type(answer) in PLAIN and reply is None:
+                    continue  # the usual end of a tell
+                if type(answer) not in PLAIN and isinstance(answer, WORK):
+                    answer = yield from cell.finish(answer, item, time_limit_of(reply))
+            elif isinstance(item, SystemMessage):
+                message = item.about
+                answer = yield from cell.system.wiring.reactions[type(item)](cell, item)
             else:
-                cell.unhandled(message, reply)
+                _find_handler(cell, inbox, item, reply)
                 continue
         except NoGuardHolds:
             cell.unhandled(message, reply)
             continue
-        except CancelledError as error:
-            if cell.killed is not None:
+        except BaseException as error:
+            if isinstance(error, CancelledError) and cell.killed is not None:
                 handler_ended(cell, message, reply, cell.killed)
                 continue  # the stop request is next in the inbox
-            failure = as_raised(cell, message, error)
-        except BaseException as error:
-            # A driver is closed when its actor is left behind, or at the end of a world.
             if is_fatal(cell, error):
-                is_closed = isinstance(error, GeneratorExit)
-                died = cell.killed if is_closed else f"stopped because of {quoted(error)}"
-                if died is not None:
-                    handler_ended(cell, message, reply, died)
+                _ended_fatally(cell, message, reply, error)
                 raise
-            failure = as_raised(cell, message, error)  # supervision decides
+            failure = as_raised(cell, message, error)
         else:
-            if reply is not None and not reply.done():
-                reply.set_result(answer)
+            conclude(cell, item, reply, answer)
             continue
-        # Outside the `except`, so that supervision does not run with this
-        # exception as the context of its own.
-        expected = is_declared(message, failure)
-        if not expected:
-            note_handling(cell, message, failure)
-        heard = reply is not None and not reply.done()
-        if reply is not None and heard:
-            handler_failed(reply, failure)
-        if not expected and cell.state != STOPPED:
-            if not heard:  # sent with `tell`, or its sender has left
-                cell.system.world.report_failure(cell, message, failure)
-            yield from supervise(cell, failure, message)
-            actor = cell.actor
-        del failure  # breaks the cycle with this frame
+        # This is outside of the `except`, so that the failure is not the context of the exceptions
+        # that supervision raises.
+        yield from _failed(cell, message, reply, failure)
+        del failure  # breaks the cycle of exception, traceback and frame
+
+
+def _find_handler(cell: Cell, inbox: Any, message: object, reply: Reply | None) -> None:
+    """Look for the handler of a class that the actor has not met, and put the message back."""
+    if cell.behavior.resolve(type(message)):
+        inbox.appendleft(item_of(message, reply))
+    else:
+        cell.unhandled(message, reply)
+
+
+def _ended_fatally(cell: Cell, message: object, reply: Reply | None, error: BaseException) -> None:
+    """Fail the ask of a handler that ends with its driver."""
+    if not isinstance(error, GeneratorExit):
+        handler_ended(cell, message, reply, f"stopped because of {quoted(error)}")
+    elif cell.killed is not None:
+        # Its actor is left behind. A driver is also closed at the end of a simulation.
+        handler_ended(cell, message, reply, cell.killed)
+
+
+def _failed(
+    cell: Cell, message: object, reply: Reply | None, failure: BaseException
+) -> Steps[None]:
+    """Give the exception of a handler to its sender; supervise it unless it was declared."""
+    is_expected = is_declared(message, failure)
+    if not is_expected:
+        note_handling(cell, message, failure)
+    is_heard = reply is not None and not reply.done()
+    if reply is not None:
+        handler_failed(reply, failure)
+    if is_expected or cell.state == STOPPED:
+        return
+    if not is_heard:  # it was sent with `tell`, or its sender has left
+        cell.system.world.report_failure(cell, message, failure)
+    yield from supervise(cell, failure, message)

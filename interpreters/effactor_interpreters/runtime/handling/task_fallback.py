@@ -6,9 +6,8 @@ It is much slower, and is the insurance against a Python that changes asyncio's 
 from __future__ import annotations
 
 from asyncio import CancelledError
-from functools import partial
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, cast
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, final
 from weakref import WeakKeyDictionary
 
 from typing_extensions import override
@@ -20,9 +19,9 @@ from effactor_interpreters.runtime.turns.turn import Driver
 
 if TYPE_CHECKING:
     import asyncio
+    from collections.abc import Callable
 
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.turns.turn import Waiter
 
 
 class TaskDriver(Driver):
@@ -36,7 +35,7 @@ class TaskDriver(Driver):
         self.begun: bool = False
 
     @override
-    def cancel(self, msg: Any = None) -> None:
+    def cancel(self, msg: object = None) -> None:
         """Cancel the operation that the handler waits for, if the turn has started."""
         # A task that is cancelled before its start never starts. Then the messages in the
         # mailbox would never be handled.
@@ -51,7 +50,7 @@ class TaskDriver(Driver):
     @override
     def close(self) -> None:
         """End the task."""
-        task: Any = self.task
+        task: Any = self.task  # with asyncio's private attributes
         if task is None:
             return
         if not task.get_loop().is_closed():
@@ -70,18 +69,27 @@ class TaskDriver(Driver):
             self.close()
 
 
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class _FutureWaiter:
+    """Takes the place of the cell in a `Wait`: a real task can only wait for a future."""
+
+    future: asyncio.Future[None]
+
+    def resume(self) -> None:
+        settle(self.future)
+
+
 @coroutine
 def _with_futures(cell: Cell, driver: TaskDriver) -> Steps[None]:
-    """Run a turn whose waits a real task understands."""
-    turn: Any = driver.steps
+    """Run a turn, and translate its waits to those that a real task understands."""
     error: BaseException | None = None
-    while True:
-        if cell.driver is not driver:
-            return  # left behind, just when it was to go on
+    while cell.driver is driver:  # else it was left behind, just when it was to continue
         cell.begin_turn(driver)
+        step: Callable[[Any], object] = driver.send if error is None else driver.steps.throw
         try:
-            # Not in the task's own context: the cell may get another between two messages.
-            waited = cell.variables.run(turn.send if error is None else turn.throw, error)
+            # Not in the task's own context: the cell may get another one between two messages.
+            waited = cell.variables.run(step, error)
         except StopIteration:
             return
         if isinstance(error, CancelledError):
@@ -91,17 +99,17 @@ def _with_futures(cell: Cell, driver: TaskDriver) -> Steps[None]:
         try:
             if isinstance(waited, Wait):
                 driver.waiting = waited
-                future: asyncio.Future[None] = cell.system.loop.create_future()
-                waited.cell = cast("Waiter", SimpleNamespace(resume=partial(settle, future)))
+                waiter = _FutureWaiter(cell.system.loop.create_future())
+                waited.cell = waiter
                 if not waited.finished:
-                    yield from future
+                    yield from waiter.future
             else:
                 yield waited
-        except BaseException as raised:  # the turn gets it
+        except BaseException as raised:  # it is thrown into the turn
             if isinstance(waited, Wait) and not waited.finished:
-                waited.cancel()  # a program that it waits for must end first
+                waited.cancel()
                 if not waited.finished:
-                    continue
+                    continue  # it waits for a program, whose finalizers must run first
             error = raised
         finally:
             driver.waiting = None

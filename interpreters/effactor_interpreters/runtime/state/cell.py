@@ -73,8 +73,12 @@ if TYPE_CHECKING:
     )
 
 
+_SPARE_MAILBOXES: Final = 64
+"""How many empty deques a system keeps, so that a message to an idle actor need not make one."""
+
+
 class Cell(FiberOwner, TurnTaker):
-    """One actor: its instance, mailbox, state, and place in the system."""
+    """One actor: its instance, its mailbox, its state and its parent."""
 
     __slots__ = (
         "__weakref__",  # anyio keeps what it knows of a task by a weak reference
@@ -88,6 +92,9 @@ class Cell(FiberOwner, TurnTaker):
         "system",
     )
 
+    is_plain: ClassVar[bool] = False  # whether its messages travel without an envelope
+    is_elsewhere: ClassVar[bool] = False  # whether it is the proxy of an actor in another process
+
     ref: ActorRef[Any]
     actor: Actor[Any]
     behavior: Behavior  # the handlers in use
@@ -100,7 +107,7 @@ class Cell(FiberOwner, TurnTaker):
         # None while no message waits, because even an empty deque is large.
         self.mailbox: deque[Any] | ClosedMailbox | None = None
         # The message whose handler has returned the program that runs now; else a marker.
-        self.handling: Any = NO_MESSAGE
+        self.handling: object = NO_MESSAGE
         self.extras_if_made: CellExtras | None = None
 
     def adopt(self, actor: Actor[Any]) -> None:
@@ -108,9 +115,6 @@ class Cell(FiberOwner, TurnTaker):
         self.actor = actor
         self.behavior = type(actor).__effactor_behavior__
         actor._cell = self  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-
-    is_plain: ClassVar[bool] = False  # whether its messages travel without an envelope
-    is_elsewhere: ClassVar[bool] = False  # whether it stands for an actor in another process
 
     # ------------------------------------------------------------ identity
 
@@ -139,7 +143,7 @@ class Cell(FiberOwner, TurnTaker):
     @property
     @override
     def killed(self) -> str | None:
-        """Why the running handler was cancelled for good, or None."""
+        """Why the running handler was canceled for good, or None."""
         return None if self.extras_if_made is None else self.extras_if_made.killed
 
     @property
@@ -177,7 +181,9 @@ class Cell(FiberOwner, TurnTaker):
         """List what runs handlers of this actor, and waits."""
         if self.driver is not None:
             yield self.driver
-        for routee in () if self.own_router is None else self.own_router.routees:
+        if self.own_router is None:
+            return
+        for routee in self.own_router.routees:
             if routee.front is self:  # a worker of a pool is an actor of its own
                 yield from routee.drivers()
 
@@ -189,10 +195,9 @@ class Cell(FiberOwner, TurnTaker):
         if self.configuration is not None and self.configuration.policy is not None:
             self.configuration.policy.begin(self)
 
-    def priority_of(self, message: Any) -> int:
+    def priority_of(self, message: object) -> int:
         """Say how urgent a message is if its sender says nothing."""
-        kind: type[Any] = type(message)  # pyright: ignore[reportUnknownVariableType]
-        return (self.own_router or self).behavior.priority_of(kind)
+        return (self.own_router or self).behavior.priority_of(type(message))
 
     @property
     def is_replying(self) -> bool:
@@ -238,15 +243,13 @@ class Cell(FiberOwner, TurnTaker):
             return None
         return None if self.guarded else driver.waiting.link()
 
-    # ------------------------------------------------------------ from other threads
-
     # ------------------------------------------------------------ what `ActorCell` implements
 
-    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+    def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
         """Send a message."""
         raise NotImplementedError
 
-    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+    def send(self, message: object, options: SendOptions | None, fiber: Fiber | None) -> Any:
         """Tell a message; return a reply that is settled when it has found room, or None."""
         raise NotImplementedError
 
@@ -255,7 +258,7 @@ class Cell(FiberOwner, TurnTaker):
         raise NotImplementedError
 
     def finish(
-        self, work: Any, message: Any = NO_MESSAGE, time_limit: float | None = None
+        self, work: Any, message: object = NO_MESSAGE, time_limit: float | None = None
     ) -> GeneratorCoroutine[Any, Any]:
         """Finish a program or a coroutine that a handler or a hook has returned."""
         raise NotImplementedError
@@ -268,19 +271,20 @@ class Cell(FiberOwner, TurnTaker):
 
     # ------------------------------------------------------------ the mailbox
 
-    def accept(self, item: Any) -> None:
+    def accept(self, item: object) -> None:
         """Put an item into the mailbox, and ask for a turn if idle. Worlds call it."""
         mailbox = self.mailbox
         if mailbox is not None:
             mailbox.append(item)
             return
         spare = self.system.mailboxes
-        mailbox = self.mailbox = spare.pop() if spare else deque()
+        mailbox = spare.pop() if spare else deque()
+        self.mailbox = mailbox
         mailbox.append(item)
         if self.state == IDLE:
             self.enqueue()
 
-    def put_first(self, item: Any) -> None:
+    def put_first(self, item: object) -> None:
         """Put an item before all others; the turn that runs, or the next one, takes it."""
         if self.mailbox is None:
             self.mailbox = self.system.world.new_mailbox(self)
@@ -293,7 +297,7 @@ class Cell(FiberOwner, TurnTaker):
             if self.state == IDLE:
                 self.enqueue()
 
-    def refuse(self, item: Any) -> None:
+    def refuse(self, item: object) -> None:
         """Fail an ask, or make a dead letter of a message, that comes too late."""
         message, reply = unpack_item(item)
         if isinstance(message, StopRequest):
@@ -309,7 +313,7 @@ class Cell(FiberOwner, TurnTaker):
         elif not isinstance(message, SystemMessage):
             self.system.dead_letter(message, self.full_path, why_stopped(self), NOBODY)
 
-    def unhandled(self, message: Any, reply: Reply | None) -> None:
+    def unhandled(self, message: object, reply: Reply | None) -> None:
         """Say that no handler takes *message*."""
         error = Unhandled(self.full_path, message, self.behavior.names)
         refuse(self, message, reply, Refusal(error))
@@ -337,7 +341,7 @@ class Cell(FiberOwner, TurnTaker):
         """Call *callback* after *seconds*, unless the actor has crashed by then."""
 
         def unless_crashed() -> None:
-            # The timers of a normal end are cancelled; a crash cancels nothing, and what
+            # The timers of a normal end are canceled; a crash cancels nothing, and what
             # a dead actor's program would do then must not happen.
             if self.state != STOPPED:
                 callback()
@@ -350,13 +354,9 @@ class Cell(FiberOwner, TurnTaker):
         """Return the actor's path."""
         return self.ref.path
 
-    # ------------------------------------------------------------ stopping
-
-
-_SPARE_MAILBOXES: Final = 64
-
 
 def is_busy(cell: Cell) -> bool:
     """Tell whether a cell handles a message, or has some to handle."""
-    router = cell.own_router
-    return cell.state not in {IDLE, STOPPED} or bool(cell.mailbox or (router and router.busy))
+    if cell.state not in {IDLE, STOPPED} or cell.mailbox:
+        return True
+    return cell.own_router is not None and bool(cell.own_router.busy)

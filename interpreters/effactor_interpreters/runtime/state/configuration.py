@@ -61,9 +61,8 @@ class Routing(Protocol):
         """List the context variables of the routees, and those that their handlers copy."""
         ...
 
-    def taken(self) -> Cell:
-        """Return an idle routee, which handles a message from now on."""
-        ...
+    def take_idle(self) -> Cell | None:
+        """Return a routee that handles a message from now on; None if none is `free`."""
 
     def share(self) -> None:
         """Let idle routees take messages from the mailbox."""

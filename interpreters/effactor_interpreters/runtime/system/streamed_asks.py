@@ -11,7 +11,7 @@ from typing_extensions import override
 from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.actors.finding import nobody, receiver
-from effactor_interpreters.runtime.asking.ask import Asker, ask_seconds, limit_of
+from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import outsider
 from effactor_interpreters.runtime.asking.reply_consumers import next_item
 from effactor_interpreters.runtime.asking.streamed_reply import Stream

@@ -54,7 +54,7 @@ DONE: Final = Marker("DONE")
 """What a driver yields between two requests; anything else is what its handler waits for."""
 
 WAITS: Final = Marker("WAITS")
-"""What `take_turn` returns while the turn goes on."""
+"""What `take_turn` returns if the handler waits."""
 
 _BEGUN: Final = SimpleNamespace(
     cr_running=False, cr_suspended=True, cr_frame=SimpleNamespace(f_lasti=0)
@@ -79,7 +79,7 @@ class Waiter(Protocol):
     """Who waits for a `Pause`: usually a cell."""
 
     def resume(self) -> None:
-        """Go on soon."""
+        """Continue soon."""
 
 
 class Pause:
@@ -124,12 +124,12 @@ class Driver:
         self.send: Callable[[object], object] = self.steps.send
         self.waiting: Pause | Future[object] | None = None
         self.since: float | None = None  # when the handler began to wait, on the world's clock
-        self.must_cancel: bool = False  # whether the next wait must be cancelled at once
+        self.must_cancel: bool = False  # whether the next wait must be canceled at once
         self.cancellations: int = 0  # of the handler, for `asyncio.timeout`
         # Whether the handler has asked about them, as `asyncio.timeout` does: then it may end by
         # itself, whatever it waits for.
         self.guarded: bool = False
-        self.grace: Cancellable | None = None  # ends a cancelled handler that goes on all the same
+        self.grace: Cancellable | None = None  # ends a canceled handler that still runs
         self.answer: object = None  # of a request that has ended without a wait
         # Of an ask that began on its sender's stack, and waits.
         self.message: object = None
@@ -148,7 +148,7 @@ class Driver:
         return True
 
     def end_grace(self) -> None:
-        """Learn that a cancelled handler has ended."""
+        """Learn that a canceled handler has ended."""
         if self.grace is not None:
             self.grace.cancel()
             self.grace = None
@@ -164,7 +164,9 @@ class Driver:
         if not getattr(self.steps, "gi_running", False):
             self.steps.close()
 
-    close_handler = close
+    def close_handler(self) -> None:
+        """End the handler alone. That differs from `close` only if a real task runs it."""
+        self.close()
 
 
 class RunQueue(Protocol):
@@ -227,7 +229,7 @@ class TurnTaker:
 
         @property
         def killed(self) -> str | None:
-            """Why its handler was cancelled for good, or None."""
+            """Why its handler was canceled for good, or None."""
             ...
 
         def handle_mailbox(self) -> None:
@@ -237,7 +239,7 @@ class TurnTaker:
             """Ask for another turn if something waits."""
 
         def outlives_cancel(self) -> None:
-            """Learn that the handler waits although it has just been cancelled."""
+            """Learn that the handler waits although it has just been canceled."""
 
         def crashed(self, error: BaseException) -> None:
             """Stop at once: KeyboardInterrupt and its like are for the whole process."""
@@ -260,7 +262,8 @@ class TurnTaker:
         """Let a driver do a request until it waits; return its answer, or `WAITS`."""
         system = self.system
         pool = system.pool
-        self.driver = driver = pool.pop() if pool else system.new_driver()
+        driver = pool.pop() if pool else system.new_driver()
+        self.driver = driver
         self.state = RUNNING
         self.time_limit = time_limit
         try:
@@ -272,14 +275,15 @@ class TurnTaker:
         time_slice = system.time_slice
         time_slice.now = time_slice.clock()
         if waited is DONE:
-            answer, driver.answer = driver.answer, None
+            answer = driver.answer
+            driver.answer = None
             if driver.guarded or driver.must_cancel:
                 driver.reset()
             pool.append(driver)
             self.end_turn()
             return answer
         pool.append(system.new_driver())
-        if self.killed is not None:  # before it had a driver that could be cancelled
+        if self.killed is not None:  # before it had a driver that could be canceled
             driver.must_cancel = True
         self._suspend(driver, waited)
         return WAITS
@@ -291,7 +295,8 @@ class TurnTaker:
 
     def end_turn(self) -> None:
         """Become idle, and ask for another turn if something waits."""
-        self.driver = self.time_limit = None
+        self.driver = None
+        self.time_limit = None
         if self.state != STOPPED:
             self.state = IDLE
             if self.mailbox is not None:
@@ -302,12 +307,13 @@ class TurnTaker:
         self.state = IDLE
 
     def halt(self) -> None:
-        """Take no more turns. A handler that runs goes on to its end, as `on_stopped` does."""
+        """Take no more turns. A handler that runs continues to its end, as `on_stopped` does."""
         self.state = STOPPED
 
     def cut_off(self) -> Driver | None:
-        """Take the driver away, so that its handler never goes on; the caller closes it."""
-        driver, self.driver = self.driver, None
+        """Take the driver away, so that its handler never continues; the caller closes it."""
+        driver = self.driver
+        self.driver = None
         if driver is not None:
             driver.end_grace()
         return driver
@@ -324,7 +330,7 @@ class TurnTaker:
 
     def _suspend(self, driver: Driver, waited: Any) -> None:
         """Do with what the handler yields what asyncio's Task does."""
-        if self.driver is not driver or self.state == STOPPED:  # in the midst of this step
+        if self.driver is not driver or self.state == STOPPED:  # it was cut off during this step
             driver.waiting = waited
             return
         self.state = SUSPENDED
@@ -353,7 +359,7 @@ class TurnTaker:
         )
 
     def resume(self) -> None:
-        """Go on with the suspended handler soon: the `Pause` that it waited for is over."""
+        """Continue the suspended handler soon: the `Pause` that it waited for is over."""
         if self.state == SUSPENDED:
             self.state = RESUMING
             self.system.make_ready(self)
@@ -367,8 +373,9 @@ class TurnTaker:
             self._step(None)
 
     def _step(self, error: BaseException | None) -> None:
-        """Go on with the suspended handler; called in the cell's context variables."""
-        driver, system = self.driver, self.system
+        """Continue the suspended handler; called in the cell's context variables."""
+        driver = self.driver
+        system = self.system
         if driver is None or self.state == STOPPED:
             return  # it was cut off meanwhile
         if driver.must_cancel and not isinstance(error, CancelledError):
@@ -395,7 +402,7 @@ class TurnTaker:
         """Call a function as this task, outside of its handlers; after a crash, never."""
         if self.state == STOPPED:
             return
-        is_turn = self.state <= QUEUED  # or idle: then no handler may begin within the function
+        is_turn = self.state in {IDLE, QUEUED}  # then no handler may begin within the function
         if is_turn:
             self.state = RUNNING
         try:

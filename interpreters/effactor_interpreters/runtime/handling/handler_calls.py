@@ -1,0 +1,62 @@
+"""Call the handler for a message in an envelope: on the loop, in a thread, or as a stream."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from effactor.actors._behavior import NoGuardHolds
+from effactor_interpreters.runtime.handling.slow_handlers import StepTimer
+from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+
+
+def call_handler(cell: Cell, envelope: MessageEnvelope, message: object) -> Any:
+    """Call the handler for a message, or for what middleware has made of it.
+
+    Returns:
+        The reply, a coroutine, or other `WORK`.
+
+    Raises:
+        Unhandled: If no handler takes the message.
+    """
+    if cell.system.slow is None:
+        return _call(cell, envelope, message)
+    timer = StepTimer(cell, type(message))
+    answer = timer.run(_call, cell, envelope, message)
+    return timer.awaiting(answer) if type(answer) is COROUTINE else answer
+
+
+def _call(cell: Cell, envelope: MessageEnvelope, message: object) -> Any:
+    behavior = cell.behavior
+    kind = type(message)
+    handler = behavior.every.get(kind)
+    if handler is None:
+        if not behavior.resolve(kind):
+            raise envelope.unhandled(cell)
+        handler = behavior.every[kind]
+    if envelope.stream is not None and kind in behavior.generators:
+        try:
+            return envelope.stream.produce(behavior.generators[kind](cell.actor, message))
+        except NoGuardHolds:
+            pass  # the handler for this message is no generator
+    if kind in behavior.plain:
+        configuration = envelope.cell.configuration
+        if configuration is not None and configuration.dispatcher is not None:
+            return configuration.dispatcher.run(cell, envelope, handler, message)
+    try:
+        return handler(cell.actor, message)
+    except NoGuardHolds:
+        raise envelope.unhandled(cell) from None
+
+
+@coroutine
+def finish_work(cell: Cell, envelope: MessageEnvelope, message: object, work: object) -> Steps[Any]:
+    """Finish a program, or other `WORK`, that a handler has returned."""
+    answer = yield from cell.finish(work, message, envelope.limit)
+    if answer is STASHED:
+        envelope.stashed = True
+    return answer

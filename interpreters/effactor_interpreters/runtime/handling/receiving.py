@@ -1,0 +1,260 @@
+"""What happens to a message in an envelope: it passes middleware, and its handler runs.
+
+`receive` does what every envelope needs. Two layers around it are entered only by the messages
+that need them: the outer one sets the sender's context variables and makes a span, the inner one
+sees to cancellation tokens, the time to live, streamed replies and the stop policy.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from effactor.actors._message import PLAIN
+from effactor.events import Delivered, HandlerRaised, Replied
+from effactor.programs._call import current_key
+from effactor_interpreters.fibers.context_propagation import using
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
+from effactor_interpreters.fibers.spans import CurrentSpan
+from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
+from effactor_interpreters.runtime.handling.middleware import (
+    HANDLER_RUNS,
+    MAY_BE_UNAWAITED,
+    call_middleware,
+    chained,
+    check_end,
+    wait_for_handler,
+)
+from effactor_interpreters.runtime.state.dead_letters import Refusal
+from effactor_interpreters.runtime.state.envelope import ACTS_FOR, MessageEnvelope
+from effactor_interpreters.runtime.state.handler_outcomes import (
+    COROUTINE,
+    STASHED,
+    WORK,
+    is_closed,
+    is_declared,
+)
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+
+# Handlers return values of any type, and pyright cannot follow what a driver's coroutine returns.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownVariableType=false
+
+
+@coroutine
+def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False) -> Steps[Any]:
+    """Handle a message in the driver of *cell*: call middleware and handler, and tell listeners.
+
+    The cell is the receiver, or one of its routees. *is_prepared* says that the outer layers have
+    been entered. The result is the reply, `STASHED`, or a `Refusal`.
+    """
+    configuration = envelope.cell.configuration
+    has_limits = configuration is not None and configuration.has_limits
+    if not is_prepared and (has_limits or not envelope.is_simple):
+        if envelope.carried is not None:
+            return (yield from _receive_in_senders_context(envelope, cell))
+        return (yield from _receive_within_limits(envelope, cell))
+
+    system = cell.system
+    message = envelope.message
+    router = None if configuration is None else configuration.router
+    if router is not None:
+        ACTS_FOR.set(envelope)  # so the messages of its tasks can be told from those of others
+    extras = cell.extras
+    outer_envelope = extras.envelope
+    extras.envelope = envelope
+    envelope.stashed = False
+    envelope.further = None
+    envelope.handled_by = cell
+    envelope.is_handled = True
+    is_traced = system.traced
+    if is_traced and Delivered in system.events.wanted:
+        system.events.emit(Delivered(envelope, message, system.loop.time()))
+    cell.time_limit = envelope.limit  # what the handler asks others is limited, too
+    try:
+        if configuration is None or not configuration.middlewares:
+            answer = call_handler(cell, envelope, message)
+            if type(answer) is COROUTINE:
+                answer = yield from answer
+            if type(answer) not in PLAIN and isinstance(answer, WORK):
+                answer = yield from finish_work(cell, envelope, message, answer)
+        else:
+            if configuration.inner_chain is None:
+                configuration.inner_chain = chained(configuration.middlewares[1:])
+            outermost = configuration.middlewares[0]
+            answer = yield from call_middleware(
+                outermost, configuration.inner_chain, envelope, message
+            )
+            if envelope.further is not None or type(answer) in MAY_BE_UNAWAITED:
+                yield from check_end(envelope, answer)
+            if envelope.stashed:
+                answer = STASHED  # whatever middleware has made of it: the message comes again
+    except BaseException as error:
+        if is_closed(cell, error):
+            raise  # nothing runs any more: its actor has crashed, or its world has ended
+        if envelope.further is HANDLER_RUNS:
+            yield from wait_for_handler(envelope)
+        refusal = _refusal(cell, envelope, error)
+        if refusal is not None:
+            return refusal
+        if not _has_lost_its_consumer(cell, envelope, error):
+            if is_traced and HandlerRaised in system.events.wanted:
+                declared = is_declared(message, error)
+                now = system.loop.time()
+                system.events.emit(HandlerRaised(envelope, message, now, error, declared=declared))
+            raise
+        answer = None
+    finally:
+        cell.time_limit = None
+        envelope.is_handled = False
+        # The messages that follow from this one may keep its envelope. They must not keep its
+        # reply, nor a chain of all causes, which would grow without end.
+        envelope.reply = None
+        envelope.caused_by = None
+        extras.envelope = outer_envelope
+        if router is not None:
+            ACTS_FOR.set(router)
+    if is_traced and answer is not STASHED and Replied in system.events.wanted:
+        reply = None if envelope.stream else answer
+        system.events.emit(Replied(envelope, message, system.loop.time(), reply))
+    return answer
+
+
+def _refusal(cell: Cell, envelope: MessageEnvelope, error: BaseException) -> Refusal | None:
+    """Return the refusal that an exception stands for, or None if it is the handler's own."""
+    if envelope.refused is not None and error is envelope.refused:
+        return Refusal(envelope.refused)
+    token = envelope.cancellation
+    is_interrupted = isinstance(error, CancelledError) and cell.killed is None
+    if is_interrupted and token is not None and token.cancelled:
+        return Refusal(envelope.cancelled_error())
+    return None
+
+
+def _has_lost_its_consumer(cell: Cell, envelope: MessageEnvelope, error: BaseException) -> bool:
+    """Tell whether a handler was canceled because nobody takes its streamed reply any more."""
+    is_interrupted = isinstance(error, CancelledError) and cell.killed is None
+    return is_interrupted and envelope.stream is not None and envelope.stream.closed
+
+
+@coroutine
+def _receive_in_senders_context(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
+    """Handle a message with the context variables of its sender, and in a span."""
+    carrier = cell.system.carrier
+    if carrier.has_other_than({}):  # a hook, or an earlier handler of this turn, has set one
+        cell.variables = carrier.without(cell.variables)
+        yield  # the next step runs in these variables
+    values = envelope.carried or {}
+    with using(values):
+        span = _begin_span(envelope, cell)
+        try:
+            answer = yield from _receive_within_limits(envelope, cell)
+        except BaseException as error:
+            if span is not None:
+                _end_span_with_error(span, envelope, cell, error)
+            raise
+        else:
+            if span is not None:
+                _end_span(span, answer)
+        finally:
+            set_by_handler = (name for name in carrier.named if name not in values)
+            if any(name in cell.variables for name in set_by_handler):
+                cell.variables = carrier.without(cell.variables)
+    return answer
+
+
+def _begin_span(envelope: MessageEnvelope, cell: Cell) -> CurrentSpan | None:
+    tracer = cell.system.carrier.tracer
+    if tracer is None or envelope.has_span:
+        return None
+    sender = envelope.sender
+    attributes = {
+        "actor": envelope.cell.ref.path,
+        "actor.type": type(cell.actor).__name__,
+        "sender": None if sender is None else sender.path,
+    }
+    name = f"handle {type(envelope.message).__name__}"
+    kind = "SERVER" if envelope.kind == "ask" else "CONSUMER"
+    waited = cell.system.time() - envelope.sent
+    return CurrentSpan(tracer, name, kind, None, seconds_waited=waited, **attributes)
+
+
+def _end_span(span: CurrentSpan, answer: object) -> None:
+    if type(answer) is Refusal:
+        span.end(FAILURE, answer.error)
+    elif answer is STASHED:
+        span.end(INTERRUPT, None, "stashed")
+    else:
+        span.end(SUCCESS)
+
+
+def _end_span_with_error(
+    span: CurrentSpan, envelope: MessageEnvelope, cell: Cell, error: BaseException
+) -> None:
+    if isinstance(error, CancelledError) or is_closed(cell, error):
+        span.end(INTERRUPT)
+    elif is_declared(envelope.message, error):
+        span.end(FAILURE, error)
+    else:
+        span.end(DEFECT, error)
+
+
+@coroutine
+def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
+    """Handle a message that may be canceled or too old, or that passes something on."""
+    error = envelope.reason_to_skip()
+    if error is not None:
+        return Refusal(error)
+    system = cell.system
+    token = envelope.cancellation
+    stream = envelope.stream
+    unlink_token = None if token is None else token.on_cancel(cell.cancel)
+    # What the handler asks others meanwhile inherits its token, and its stream or trail.
+    is_followed = stream is not None or envelope.trail is not None
+    passes_on = token is not None or is_followed
+    if passes_on:
+        system.limits += 1
+    acted_for = ACTS_FOR.get()
+    if is_followed:
+        ACTS_FOR.set(envelope)
+    key = _idempotency_key(envelope)
+    if key is not None:
+        current_key.set(key)
+    try:
+        return (yield from receive(envelope, cell, is_prepared=True))
+    finally:
+        if key is not None and current_key.get() is key:  # a driver may be closed in any context
+            current_key.set(None)
+        if passes_on:
+            system.limits -= 1
+        if is_followed:
+            ACTS_FOR.set(acted_for)  # the actor's next message does not follow from this one
+        if unlink_token is not None:
+            unlink_token()
+        if (token is not None and token.cancelled) or (stream is not None and stream.closed):
+            yield from _forget_late_cancellation(cell)
+        configuration = envelope.cell.configuration
+        if configuration is not None and configuration.policy is not None and not envelope.stashed:
+            configuration.policy.handled(envelope.cell, envelope.message)
+
+
+def _idempotency_key(envelope: MessageEnvelope) -> str | None:
+    """Return the id of a message if a repeated one would have the same; else None."""
+    options = envelope.options
+    if options is not None and (options.id or envelope.is_from_server):
+        return envelope.id
+    return None
+
+
+def _forget_late_cancellation(cell: Cell) -> Steps[None]:
+    """Forget a cancellation that has not reached the handler, because that has ended by itself.
+
+    Else the handler of the next message would be canceled in its place.
+    """
+    if cell.killed is None and cell.driver is not None and not cell.driver.forget_cancel():
+        with suppress(CancelledError):
+            yield  # a real task forgets it only by raising it

@@ -1,0 +1,87 @@
+"""Warn of handlers that block the event loop.
+
+Only a system with a limit pays for this: `ActorSystem(slow=0.1)`, or one in asyncio's debug mode.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, final
+
+from effactor._quoting import class_of
+from effactor_interpreters.runtime.state.envelope import envelope_of
+from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+def timed_program(cell: Cell, step: Callable[..., Any], *args: object) -> Any:
+    """Let a program that runs as an actor take a step, and warn if that takes too long."""
+    if cell.system.slow is None:
+        return step(*args)
+    envelope = envelope_of(cell)
+    if envelope is None:  # the program of a hook
+        return step(*args)
+    return StepTimer(cell, class_of(envelope.message)).run(step, *args)
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class StepTimer:
+    """Times the steps of one handler. A step lasts until the handler waits or ends."""
+
+    _cell: Cell
+    _message_class: type[Any]
+
+    def run(self, step: Callable[..., Any], *args: object) -> Any:
+        """Take one step."""
+        system = self._cell.system
+        held_before = system.held
+        system.held = 0.0
+        began = system.world.clock()
+        try:
+            return step(*args)
+        finally:
+            seconds = system.world.clock() - began
+            # The handlers of other actors may have run on this stack. They get their own warnings.
+            own_seconds = seconds - system.held
+            system.held = held_before + seconds
+            if system.slow is not None and own_seconds >= system.slow:
+                self._warn(own_seconds)
+
+    def _warn(self, seconds: float) -> None:
+        handler = self._cell.behavior.every.get(self._message_class)
+        self._cell.system.log.warning(
+            "%s blocked the event loop for %.3g s in %s while handling %s; to run a `def` handler "
+            'in a thread, write spawn(..., dispatcher="thread")',
+            self._cell.full_path,
+            seconds,
+            getattr(handler, "__qualname__", "a handler"),
+            self._message_class.__name__,
+        )
+
+    async def awaiting(self, work: Coroutine[Any, Any, Any]) -> Any:
+        """Step the coroutine of a handler, as `await` does."""
+        return await self._steps(work)
+
+    @coroutine
+    def _steps(self, work: Coroutine[Any, Any, Any]) -> Steps[Any]:
+        step: Callable[[Any], object] = work.send
+        argument: object = None
+        while True:
+            try:
+                waited = self.run(step, argument)
+            except StopIteration as end:
+                return end.value
+            try:
+                argument = yield waited
+                step = work.send
+            except GeneratorExit:
+                work.close()
+                raise
+            except BaseException as error:
+                step = work.throw
+                argument = error
