@@ -59,7 +59,7 @@ async def window_of_the_clock(*, time: str | None = None) -> None:
             clicks["home"] += 1
 
     async with app:
-        now = app.connected().system.world.now()
+        now = app.connected().system.now()
         end = now.replace(second=0, microsecond=0) + timedelta(minutes=1)
         left = (end - now).total_seconds()
 

@@ -22,6 +22,7 @@ from typing_extensions import TypeVar
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._type_hints import arguments_of, unaliased
+from effactor.errors import Failed, is_one_of
 
 if TYPE_CHECKING:
     from effactor import actors
@@ -115,6 +116,12 @@ def declared(message_type: type[Any]) -> Declaration:
     reply = arguments[0]
     failures = arguments[1] if len(arguments) > 1 else Never
     return Declaration(_evaluated(message_type, reply), _classes(message_type, failures))
+
+
+def is_declared(message: object, error: BaseException) -> bool:
+    """Tell whether an exception is a reply that its message declares."""
+    failures = declared(type(message)).failures
+    return is_one_of(error.error if isinstance(error, Failed) else error, failures)
 
 
 def _evaluated(cls: type[Any], annotation: Any) -> Any:

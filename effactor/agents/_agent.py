@@ -33,6 +33,7 @@ from effactor.programs._program import Program
 from effactor.programs._retries_and_timeouts import checked_schedule
 from effactor.programs._structure import is_program
 from effactor.schedules._schedule import Schedule
+from effactor_interpreters.runtime.interface.handler_support import support_of
 
 
 @final
@@ -166,11 +167,12 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
 
     @handler(Task)
     async def _perform(self, task: Task[In]) -> TaskResult[Out]:
-        cell: Any = self._cell
-        envelope: Followed | None = cell.current_envelope()
-        task_id = task.id or cell.next_task_id()
+        support = support_of(self)
+        envelope: Followed | None = support.current_envelope()
+        task_id = task.id or support.next_task_id()
         if envelope is not None and (envelope.trail is not None or outlet_of(envelope) is not None):
-            return await self._followed(task, TaskSpan(envelope, task_id, cell.ref.path), envelope)
+            span = TaskSpan(envelope, task_id, support.ref.path)
+            return await self._followed(task, span, envelope)
         if self.time_limit is not None or self.retries is not None:
             return TaskResult(task_id, await self._execute_with_retries(task.input))
         work: Any = self._execution()(task.input)
@@ -230,8 +232,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     def _execution(self) -> Callable[[In], Any]:
         """Return `execute`; if it is a `def`, called where the actor's `def` handlers run."""
         if self.__effactor_may_block__:
-            cell: Any = self._cell
-            threaded = cell.threaded(type(self).execute)
+            threaded = support_of(self).threaded(type(self).execute)
             if threaded is not None:
                 return partial(self._in_thread, threaded)
         return self.execute

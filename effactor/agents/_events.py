@@ -15,9 +15,10 @@ from functools import partial
 from itertools import count
 from typing import Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
 
-from typing_extensions import Protocol, TypeVar
+from typing_extensions import TypeVar
 
 from effactor.agents._task import TaskResult
+from effactor_interpreters.runtime.interface.handler_support import HandledMessage, Outlet
 
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 
@@ -89,42 +90,8 @@ _make: Final = tuple[Any, ...].__new__
 """Makes a named tuple of its fields, in half the time that its class needs to sort them out."""
 
 
-class Outlet(Protocol):
-    """Where the items of a streamed ask go; it has room for as many as its sender gave credits for.
-
-    Attributes:
-        follows: Whether its sender wants the events of a task, and not the result alone.
-        generates: Whether the handler sends the items, so that its reply is none.
-        credits: How many more may be sent before one is taken.
-        closed: Whether the sender has left.
-    """
-
-    follows: bool
-    generates: bool
-    credits: int
-    closed: bool
-
-    def push(self, item: Any) -> None:
-        """Send an item, whether there is room or not."""
-        ...
-
-    def room(self) -> Coroutine[Any, Any, None]:
-        """Wait until the subscriber can receive another item, or has left."""
-        ...
-
-
-class Followed(Protocol):
-    """The envelope of a task, as the runtime has it.
-
-    Attributes:
-        trail: The span of the task that caused this message; None without a subscriber.
-        stream: Where the items go that its sender wants one by one; None if it wants a reply.
-        time_of_day: Returns the time of day.
-    """
-
-    trail: TaskSpan | None
-    stream: Outlet | None
-    time_of_day: Callable[[], datetime]
+Followed: TypeAlias = HandledMessage["TaskSpan"]
+"""The message of a task. Its trail is the span of the task that caused it, if that is followed."""
 
 
 def outlet_of(envelope: Followed) -> Outlet | None:

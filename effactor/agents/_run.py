@@ -9,8 +9,7 @@ from collections import deque
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass
-from math import inf
-from typing import TYPE_CHECKING, Any, Generic
+from typing import Any, Generic
 
 from typing_extensions import override
 
@@ -19,21 +18,9 @@ from effactor.actors._ref import HowToStop
 from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
-from effactor_interpreters.runtime.actors.spawning import create, start_cell
-from effactor_interpreters.runtime.asking.reply_consumers import (
-    Iterated,
-    Loop,
-    ask_stream,
-    on_its_thread,
-)
-from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
-from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
-from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
-from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome
-from effactor_interpreters.runtime.state.system import System
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
+from effactor.streams._iterated import ForLoop, Iterated
+from effactor_interpreters.runtime.interface.ephemeral_actor import EphemeralActor
+from effactor_interpreters.runtime.interface.services import Cancellable, Services
 
 _END: Any = object()
 
@@ -50,7 +37,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         run_id: Name of the run. It is in every event, and in the path of the agent.
     """
 
-    _system: System
+    _services: Services
     _agent: Callable[[], Actor[Any]]
     _task: Task[Any]  # its id is the run's
     _timeout: float | None
@@ -61,9 +48,8 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         """Begin nothing yet."""
         super().__init__()
         self.run_id: str = self._task.id or ""
-        self._cell: Cell | None = None
-        self._items: Any = None
-        self._timer: Any = None
+        self._actor = EphemeralActor(self._services.actor_system, self.run_id)
+        self._timer: Cancellable | None = None
         self._result: TaskResult[Out_co] | None = None
         self._aborted = False
         self._late = False
@@ -74,8 +60,6 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         self._is_followed = True
         self._left = False  # by a loop
         self._has_begun = False
-        self._starting: list[Any] | None = None  # who waits until it has started, while it does
-        self._predecessor: Any = None  # what it waits for until its id is free
 
     @property
     def result(self) -> TaskResult[Out_co]:
@@ -92,7 +76,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         return self._result
 
     @override
-    def __aiter__(self) -> Loop[TaskEvent]:
+    def __aiter__(self) -> ForLoop[TaskEvent]:
         """Iterate over the events, once.
 
         Raises:
@@ -124,8 +108,8 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
     async def _next(self) -> TaskEvent:
         try:
             while not self._over:
-                items = self._items
-                if items is None and self._aborted and self._cell is None:
+                items = self._actor.answer
+                if items is None and self._aborted and not self._actor.exists:
                     self._over, self._result = True, self._cancelled
                     break
                 if items is None:
@@ -160,7 +144,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         """Stop what still runs after an error, which is raised after the events that are left."""
         # After what it has raised the agent may be ending by itself: its on_stopped must not
         # be cut short.
-        is_left = self._items is not None and self._items.is_left
+        is_left = self._actor.answer is not None and self._actor.answer.is_left
         mode: HowToStop = "now" if is_left else "graceful"
         if isinstance(error, ActorStopped) and self._aborted:
             self._result = self._cancelled
@@ -184,85 +168,45 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
 
     @property
     def _path(self) -> str:
-        return f"/{self._system.name}/{self.run_id}"
+        return f"/{self._services.actor_system.name}/{self.run_id}"
 
     # ------------------------------------------------------------ its beginning
 
     async def _start(self) -> None:
         """Start the agent, and ask it. Further callers wait for this."""
         self._has_begun = True
-        system = self._system
-        system.bind()
-        if self._starting is not None:
-            waiting = self._wait()
-            self._starting.append(waiting)
-            await outcome(waiting)
+        self._services.bind()
+        if self._actor.is_starting:
+            await self._actor.wait_for_start()
             return
-        waiters = self._starting = list[Any]()
-        try:
-            self._items = await self._asked()
-        except Exception as error:
-            for each in waiters:
-                if not each.done():  # perhaps it was cancelled
-                    each.set_exception(error)
-            raise
-        finally:
-            self._starting = None
-            for each in waiters:
-                if not each.done():
-                    each.set_result(None)
-
-    async def _asked(self) -> Any:
-        system = self._system
         if self._timeout is not None:
             what = f"timeout of run {self.run_id}"
-            self._timer = system.world.call_later(self._timeout, self._time_out, what)
-        left = system.cells.get(f"/{self.run_id}")
-        if left is not None and left.extras.ephemeral:
-            # The agent of a run whose reader has left its loop: it is being stopped.
-            self._predecessor = self._wait()
-            when_stopped(left, self._predecessor)
-            await outcome(self._predecessor)
-            if self._aborted or self._late:
-                raise stopped_error(left, self._task)
-        cell = self._cell = create(system, None, self._agent, self.run_id)
-        cell.extras.ephemeral = True  # one that fails is not started anew
-        if cell.starting:
-            await start_cell(cell)
-        return ask_stream(cell, self._task, inf, self._ahead, None, follows=self._is_followed)
-
-    def _wait(self) -> Any:
-        """Make the object that the caller waits for, so that a deadlock is detected."""
-        system = self._system
-        if system.current_cell() is None:
-            return system.loop.create_future()
-        return Wait(system.cells.get(f"/{self.run_id}"), START_OF)
-
-    def _interrupt(self) -> None:
-        if self._predecessor is not None and not self._predecessor.done():
-            self._predecessor.set_result(None)
-        if self._cell is not None:
-            stop_cell(self._cell, "now")
+            self._timer = self._services.call_later(self._timeout, self._time_out, what)
+        # This waits for the agent of an earlier run with this id, whose reader has left its loop.
+        await self._actor.start(
+            self._agent, self._task, ahead=self._ahead, with_events=self._is_followed
+        )
 
     def _time_out(self) -> None:
         """Interrupt all that runs. The events of its end still come, and then `AskTimeout`."""
         # A run that has its result is in time, even if its events are still being read.
-        self._late = not (self._over or self._aborted or (self._items and self._items.is_ended))
-        self._interrupt()
+        items = self._actor.answer
+        has_result = items is not None and items.is_ended
+        self._late = not (self._over or self._aborted or has_result)
+        self._actor.interrupt()
 
     async def _end(self, mode: HowToStop) -> None:
         """Stop what still runs, and wait for its end."""
         self._over = True
-        items, cell = self._items, self._cell
+        items = self._actor.answer
         if items is not None and mode == "now":
             items.close()
         elif items is not None:
             items.unbound()
         try:
-            if cell is not None:
-                if not self._left:
-                    stop_cell(cell, mode)
-                await self._joined(cell)
+            if not self._left:
+                self._actor.stop(mode)
+            await self._joined()
             if items is not None and self._is_followed:
                 with suppress(Exception):  # it is known already
                     async for item in items:
@@ -275,14 +219,14 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
                 self._timer.cancel()
             self._ended(self)
 
-    async def _joined(self, cell: Cell) -> None:
+    async def _joined(self) -> None:
         try:
-            await join(cell)
+            await self._actor.join()
         except CancelledError:
             # Its children still run, perhaps on a host, and no other code could stop them.
-            if cell.children or hasattr(cell.actor, "__effactor_placed__"):
-                stop_cell(cell, "now")
-                await join(cell)
+            if self._actor.has_work_elsewhere:
+                self._actor.stop("now")
+                await self._actor.join()
             raise
 
     def __await__(self) -> Generator[Any, Any, TaskResult[Out_co]]:
@@ -290,7 +234,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         return self._finished().__await__()
 
     async def _finished(self) -> TaskResult[Out_co]:
-        if self._items is None and self._starting is None:
+        if self._actor.answer is None and not self._actor.is_starting:
             self._is_followed = False
         try:
             while True:
@@ -310,9 +254,8 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         keeps it.
         """
         self._aborted = self._aborted or not self._over
-        self._interrupt()
-        if self._cell is not None:
-            await join(self._cell)
+        self._actor.interrupt()
+        await self._actor.join()
         self._ended(self)
 
     @override
@@ -333,13 +276,12 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
     @override
     def _forgotten(self) -> None:
         """Stop the run if it has started and not ended, from any thread."""
-        cell = self._cell
-        if self._over or self._left or cell is None or self._system.loop.is_closed():
+        if self._over or self._left or not self._actor.exists:
             return
         self._left = True  # a second time it would cut short how the agent ends
-        on_its_thread(self._system, stop_cell, cell, "now")
+        self._actor.stop_threadsafe()
 
     @override
     def __repr__(self) -> str:
-        state = "ended" if self._over else "running" if self._cell is not None else "not started"
+        state = "ended" if self._over else "running" if self._actor.exists else "not started"
         return f"<AgentRun {self.run_id!r}, {state}>"

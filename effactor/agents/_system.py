@@ -23,7 +23,8 @@ from effactor.flow._flow import Flow, a_flow, a_function
 from effactor.programs._operation import check_spawn
 from effactor.programs._program import Program
 from effactor.programs._typevars import In, M, Out
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 Catalogue: TypeAlias = list[tuple[ActorRef[Any], AgentCard]]
 """Living agents, each with its card."""
@@ -77,6 +78,7 @@ class AgentSystem:
         kind, hint = ActorSystem | None, '; write AgentSystem(ActorSystem("name"))'
         check_type("AgentSystem", "actor_system", actor_system, kind, "an ActorSystem", hint)
         self.actor_system: ActorSystem = ActorSystem() if actor_system is None else actor_system
+        self._services = Services(self.actor_system)
         runs = _RUNS.setdefault(self.actor_system, _Runs())
         self._runs, self._numbers = runs.by_id, runs.numbers
 
@@ -122,17 +124,16 @@ class AgentSystem:
             what = f"run_id {run_id!r} belongs to another run that has not ended"
             raise ValueError(f"run: {what}; leave out run_id")
         name = self._free_name() if run_id is None else run_id
-        system, ahead = system_of(self.actor_system), a_count("run", "credits", credits)
+        ahead = a_count("run", "credits", credits)
         task = Task(input, name)
-        run: AgentRun[Out] = AgentRun(system, agent, task, timeout, ahead, self._forget)
+        run: AgentRun[Out] = AgentRun(self._services, agent, task, timeout, ahead, self._forget)
         self._runs[name] = run
         return run
 
     def _free_name(self) -> str:
-        runs, cells = self._runs, system_of(self.actor_system).cells
         while True:
             name = f"run-{next(self._numbers)}"
-            if name not in runs and f"/{name}" not in cells:
+            if name not in self._runs and not self._services.has_actor(name):
                 return name
 
     def _forget(self, run: AgentRun[Any]) -> None:
@@ -214,10 +215,9 @@ class AgentSystem:
             Their refs, each with its card.
         """
         found: Catalogue = []
-        for cell in list(system_of(self.actor_system).cells.values()):
-            kind: type[Any] = getattr(cell.actor, "__effactor_placed__", type(cell.actor))
+        for ref, kind in self._services.actor_classes().items():
             if issubclass(kind, AgentActor) and kind.card is not AgentActor.card:
-                found.append((cell.ref, kind.describe()))
+                found.append((ref, kind.describe()))
         return found
 
     async def discover_all(

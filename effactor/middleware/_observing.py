@@ -18,10 +18,10 @@ from typing_extensions import override
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.actors._envelope import Middleware, MiddlewareContext, Next
+from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, MessageDropped, Unhandled
 from effactor.traces._record import brief
-from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 
 
 class _LogEntry(NamedTuple):

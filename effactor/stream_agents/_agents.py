@@ -47,8 +47,6 @@ from effactor.streams._stream import Stream
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
-from effactor_interpreters.runtime.system.actor_system import public_of
-from effactor_interpreters.runtime.topics.part import topics_of
 
 Many: TypeAlias = Iterable[V] | AsyncIterable[V]
 """The values for `map` and `join`: an iterable or an async iterable."""
@@ -200,7 +198,7 @@ class StreamAgent(Generic[V, R]):
 
         :meta private:
         """
-        broker = topics_of(self.topic.app.connected().system).broker
+        broker = self.topic.app.connected().system.groups.broker
         return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
@@ -219,7 +217,7 @@ class StreamAgent(Generic[V, R]):
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:
             raise HandlerFailed(self.name, value, reply.error)
-        return topics_of(here.system).decode(topic.codec, reply.value)  # type: ignore[no-any-return]
+        return here.system.groups.decode(topic.codec, reply.value)  # type: ignore[no-any-return]
 
     # ------------------------------------------------------------ many events
 
@@ -229,19 +227,19 @@ class StreamAgent(Generic[V, R]):
         Write `async for reply in agent.map(values)`, with an iterable or an async iterable. The
         number of values is unlimited; at most 100 asks wait at the same time.
         """
-        return aiter(public_of(self.topic.app.connected().system).items(self.free_map(values)))
+        return aiter(self.topic.app.connected().actor_system.items(self.free_map(values)))
 
     def kvmap(self, items: Many[tuple[Any, V]]) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
-        return aiter(public_of(self.topic.app.connected().system).items(self.free_kvmap(items)))
+        return aiter(self.topic.app.connected().actor_system.items(self.free_kvmap(items)))
 
     async def join(self, values: Many[V]) -> list[R]:
         """Ask for each value, and return all replies in the order of the values."""
-        return await public_of(self.topic.app.connected().system).run_free(self.free_join(values))
+        return await self.topic.app.connected().actor_system.run_free(self.free_join(values))
 
     async def kvjoin(self, items: Many[tuple[Any, V]]) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
-        return await public_of(self.topic.app.connected().system).run_free(self.free_kvjoin(items))
+        return await self.topic.app.connected().actor_system.run_free(self.free_kvjoin(items))
 
     # ------------------------------------------------------------ as programs
 

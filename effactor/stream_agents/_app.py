@@ -10,7 +10,6 @@ from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, 
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, tzinfo
 from functools import partial
-from threading import get_ident
 from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
 
 from typing_extensions import TypeVar, override
@@ -297,8 +296,7 @@ class App:
             ActorStopped: If there are no others, because the broker is in memory.
         """
         here = self._system
-        # To ask asyncio which loop runs takes much longer.
-        if here is None or not here.system.loop.is_running() or here.system.thread != get_ident():
+        if here is None or not here.system.runs_in_this_thread():
             if self._broker is None:
                 reason = "has not started, and its broker connects no other processes"
                 raise ActorStopped(self.id, None, f"{reason}; write await app.start()")
@@ -349,7 +347,7 @@ class App:
             here.system.log.info("%s: %r shuts down; a second signal stops it at once", name, self)
             stops.set()
 
-        with here.system.world.signals(here.system, signalled):
+        with here.system.on_signals(signalled):
             here.system.log.info("%r runs %s", self, ", ".join(self.agents) or "no agents")
             while not (stops.is_set() or here.ended):
                 show(sum(instance.read().handled for instance in here.instances))

@@ -55,8 +55,7 @@ from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
 from effactor_interpreters.fibers.spans import CurrentSpan
-from effactor_interpreters.runtime.state.dead_letters import UNDECODABLE
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -65,6 +64,10 @@ if TYPE_CHECKING:
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch, Output
     from effactor.topics._topic import Key
+    from effactor_interpreters.runtime.interface.consumer_groups import (
+        ConsumerMember,
+        FailedAttempts,
+    )
 
 
 _QUICK: Final = 0.1
@@ -77,7 +80,7 @@ class Taken(NamedTuple):
     The events of a consumer are numbered as they are taken: these are those from *start* to *end*.
     """
 
-    member: Any  # the runtime's `Deliveries`
+    member: ConsumerMember
     batch: Batch
     start: int = 0
     end: int = 0
@@ -115,7 +118,7 @@ class EventConsumer:
         self.rules: Final = rules
         self.is_kept: bool = kept
         self.system: Final = topic.app.connected().system
-        self._clock, self._lease = self.system.time, topic.app.lease
+        self._clock, self._lease = self.system.clock, topic.app.lease
         self._has_tables = bool(topic.app.tables)
         self._origins: dict[str, str] = {}  # by topic, as they were at its last batch
 
@@ -153,10 +156,10 @@ class EventConsumer:
         self._is_ending = False
 
         wanted = [Subscription(it, self.group, lease=self._lease, **rules) for it in topic.parts]
-        topics_of(self.system).loops[self] = None
+        self.system.groups.add_reader(self)
         shared = concurrency > topic.parts[0].partitions  # else each gets partitions of its own
         self._members = [
-            topics_of(self.system).join(each, self._wake, temporary=group is None, shared=shared)
+            self.system.groups.join(each, self._wake, temporary=group is None, shared=shared)
             for each in wanted
         ]
         if group and concurrency == 1 and (stores := topic.app.tables.timed):
@@ -243,12 +246,12 @@ class EventConsumer:
                 self._begin(message, reading.member, reading.batch, self.taken - 1 - start)
             yield message
 
-    def _begin(self, message: Any, member: Any, batch: Batch, number: int) -> None:
+    def _begin(self, message: Any, member: ConsumerMember, batch: Batch, number: int) -> None:
         """Let this task handle what it has taken, up to the event of this number in a batch."""
         outer = None if self.is_kept else agents_event()
         if self._has_tables:
             position, source = (member, batch, number), self.source + batch.topic
-            now, origin = self.system.world.now(), self._origins[batch.topic]
+            now, origin = self.system.now(), self._origins[batch.topic]
             event: EventAttempt = Changes(message, now, position, source, origin)
         else:
             event = EventAttempt()
@@ -288,10 +291,10 @@ class EventConsumer:
             member.dead_letter(batch, number, message.value, name, reason)
             return ()
         try:
-            return (topics_of(self.system).decode(member.rules.topics, message.value),)
+            return (self.system.groups.decode(member.rules.topics, message.value),)
         except Undecodable as error:
             self.asks.refuse(self.taken, str(error))
-            member.dead_letter(batch, number, message.value, name, str(error), UNDECODABLE)
+            member.dead_letter(batch, number, message.value, name, str(error), Loss.UNDECODABLE)
             return ()
 
     def _is_dead_lettered(self, reading: Taken, message: Any) -> bool:
@@ -312,7 +315,7 @@ class EventConsumer:
         """Add the items that are there to the list, and yield it whenever it is due."""
         # With more, senders would wait for room; later, other workers would get the events.
         size, within = (
-            min(size, topics_of(self.system).broker.capacity),
+            min(size, self.system.groups.broker.capacity),
             min(within, self._lease / 2),
         )
         while True:
@@ -465,7 +468,7 @@ class EventConsumer:
             if self.handled <= each.start + number < self.taken
         ]
 
-    def attempts(self) -> Any:
+    def attempts(self) -> FailedAttempts:
         """Begin to count the attempts of the first event that is not handled."""
         first = self._open[0] if self._open else None
         before = first.batch.attempts if first and first.start == self.handled else 0
@@ -483,13 +486,13 @@ class EventConsumer:
 
     def leave(self) -> None:
         """Leave the group. Other members get the events that were not handled."""
-        if self not in topics_of(self.system).loops:
+        if self not in self.system.groups.readers:
             return
         self.end()
         self.is_over = True
         self.acknowledge(self.handled, at_once=True)
         self._forget()
-        topics_of(self.system).loops.pop(self, None)
+        self.system.groups.remove_reader(self)
         is_tried = self.next is None and self.event is not None and self.event.number > self.handled
         for member in self._members:
             member.leave(is_tried=is_tried)

@@ -18,9 +18,7 @@ from typing_extensions import override
 from effactor.stream_agents._stores import ChangelogWrite, Draft, Outdated, TableStore
 from effactor.streams._stream import HANDLED
 from effactor.topics._broker import Output
-from effactor_interpreters.runtime.state.dead_letters import LATE
-from effactor_interpreters.runtime.state.system import MANY_TOLD
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, TimerHandle
@@ -32,7 +30,8 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.fibers.spans import CurrentSpan
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
+    from effactor_interpreters.runtime.interface.services import Services
 
 
 class EventAttempt:
@@ -112,21 +111,23 @@ def agents_event() -> EventAttempt | None:
 
 
 async def send(
-    system: System, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
+    system: Services, topic: Topic[Any], message: Any, key: Key | None, partition: int | None = None
 ) -> None:
     """Publish with the acknowledgement of the agent's event that this task handles, or else now."""
-    broker, event, key = topics_of(system).broker, agents_event(), topic.key_of(message, key)
+    broker = system.groups.broker
+    event = agents_event()
+    key = topic.key_of(message, key)
     if (last := HANDLED.get()) and last.has_failed and last.consumer.is_kept:
         what = f"nothing is sent to {topic.name}: the event that started this task has failed"
         system.log.warning(text := f"{what}; start a lasting task with @app.task")
         raise RuntimeError(text)
-    system.told += 1
-    if event is not None and topics_of(event.consumer.system).broker is broker:
+    system.count_sent()
+    if event is not None and event.consumer.system.groups.broker is broker:
         event.outputs.append(Output(broker.prepare(topic, message, key, partition)))
     elif (waits := broker.publish(topic, message, key, None, partition)) is not None:
         await waits
         return
-    if system.told >= MANY_TOLD:
+    if system.has_sent_many():
         await system.let_others_run()
 
 
@@ -145,7 +146,12 @@ class Changes(EventAttempt):
     late: TableStore | None = None  # for which all its windows have closed
 
     def __init__(
-        self, event: Any, time: datetime, position: tuple[Any, Batch, int], source: str, origin: str
+        self,
+        event: Any,
+        time: datetime,
+        position: tuple[ConsumerMember, Batch, int],
+        source: str,
+        origin: str,
     ) -> None:
         """Begin. From now on, this task changes tables for this event.
 
@@ -169,8 +175,9 @@ class Changes(EventAttempt):
 
     def reads(self, origin: str) -> bool:
         """Tell whether the app still handles events of an origin, and does not send them on."""
-        loops: Any = topics_of(self.consumer.system).loops  # not all of them are consumers
-        last = (each for each in loops if getattr(each, "next", each) is None)
+        readers = self.consumer.system.groups.readers  # not all of them are consumers
+        consumers = (reader for reader in readers if isinstance(reader, type(self.consumer)))
+        last = (consumer for consumer in consumers if consumer.next is None)
         return any(origin == origin_of(each, name) for each in last for name in each.topic.topics)
 
     def tick(self, stores: list[TimedStore]) -> None:
@@ -185,7 +192,7 @@ class Changes(EventAttempt):
     def check(self) -> list[Any]:
         """Do all that can fail, for all tables, and change nothing."""
         prepare, consumer, origin = (
-            topics_of(self.consumer.system).broker.prepare,
+            self.consumer.system.groups.broker.prepare,
             self.consumer,
             self.origin,
         )
@@ -220,7 +227,9 @@ class Changes(EventAttempt):
             member.dead_letter(batch, number, self.event, self.consumer.group, reason)
         if self.late is not None:
             reason = "it is late: its windows have closed"
-            member.dead_letter(batch, number, self.event, f"table {self.late.name}", reason, LATE)
+            member.dead_letter(
+                batch, number, self.event, f"table {self.late.name}", reason, Loss.LATE
+            )
 
     def _reporting(self) -> list[Windowed]:
         return [store for store in self.timings if store.on_close and store.closes(self)]
@@ -251,7 +260,7 @@ class Changes(EventAttempt):
 def origin_of(consumer: EventConsumer, name: str) -> str:
     """Describe a group and one of its topics. These decide which keys are in which partition."""
     topic = consumer.topic.parts[consumer.topic.topics.index(name)]
-    partitions = topics_of(consumer.system).broker.count_partitions(topic)
+    partitions = consumer.system.groups.broker.count_partitions(topic)
     return f"{consumer.group} from {topic.name}[{partitions}]"
 
 

@@ -24,15 +24,14 @@ from effactor._quoting import error_text, quoted
 from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
 from effactor.topics._topic import Key, Topic
-from effactor_interpreters.runtime.state.dead_letters import FAILED
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
     from collections.abc import Awaitable, Callable
 
     from effactor.stream_agents._topics import AppTopic
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.interface.services import Services
 
 
 Destination: TypeAlias = tuple[Topic[Any], Key | None, int | None]
@@ -84,14 +83,14 @@ def _topic(name: str, codec: Codec) -> Topic[Any]:
 class ReplyTopics:
     """Sends replies, and listens to the topics on which those to this process come."""
 
-    def __init__(self, system: System, app: str) -> None:
+    def __init__(self, system: Services, app: str) -> None:
         self._system = system
         self._own = f"{app}-replies-{uuid4().hex}"
         self._listened: set[str] = set()
         self._waiting: dict[str, tuple[str, Any, Future[TopicEnvelope]]] = {}  # by correlation id
         self._causes: dict[str, Exception] = {}  # of failures in this process, by correlation id
         self.sending: Final[set[Task[None]]] = set()
-        self._broker = topics_of(system).broker
+        self._broker = system.groups.broker
         self._detach = [self._broker.attach(self)]
 
     async def ask(
@@ -116,7 +115,7 @@ class ReplyTopics:
         if number in self._waiting:
             what = f"another ask already waits with {quoted(number)}"
             raise ValueError(f"ask: correlation_id must be unique, but {what}")
-        loop: Any = self._system.loop
+        loop = self._system.loop
         future: Future[TopicEnvelope] = loop.create_future()
         # Before it is sent: the reply may be faster than we are.
         self._waiting[number] = agent, value, future
@@ -127,7 +126,7 @@ class ReplyTopics:
             self._listened.add(name)
         timer = loop.call_later(timeout, _fail, future, AskTimeout(agent, value, timeout))
         try:
-            self._system.told += 1
+            self._system.count_sent()
             waits = self._broker.publish(
                 topic, TopicEnvelope(value, number, name), key, None, partition
             )
@@ -172,7 +171,7 @@ class ReplyTopics:
             except Exception as error:
                 failed(error)
 
-        loop: Any = self._system.loop
+        loop = self._system.loop
         task: Task[None] = loop.create_task(finish(), name="sends for an ask")
         self.sending.add(task)
         task.add_done_callback(self.sending.discard)
@@ -182,7 +181,7 @@ class ReplyTopics:
         if isinstance(error, Unencodable) and reply.error is None and not reply.dropped:
             raise error
         reason = f"the reply cannot be sent: {quoted(error)}"
-        self._system.dead_letter(reply, f"topic {quoted(name)}", reason, FAILED)
+        self._system.dead_letter(reply, f"topic {quoted(name)}", reason, Loss.FAILED)
 
     def end(self, agent: str | None, why: str) -> None:
         """End the asks of an agent, or of all agents, because there will be no reply."""

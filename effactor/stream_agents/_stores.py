@@ -38,8 +38,6 @@ from effactor._quoting import class_of, quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._typevars import V
 from effactor.topics._codecs import Encoded
-from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -47,7 +45,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._consumer import EventConsumer
     from effactor.stream_agents._handling import Changes
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.interface.services import Services
 
 NONE: Final[Any] = object()
 """Stands for the value of a key that has none."""
@@ -151,7 +149,7 @@ class TableStore:
 
     def __post_init__(self) -> None:
         self.where: str = f"table {self.name!r}"
-        self.system: System | None = None  # once the table has been restored
+        self.system: Services | None = None  # once the table has been restored
         self._codec = self.changelog.codec  # from then on, with the system's renames
         self._early: list[tuple[Key, Any]] | None = None  # what comes while it is restored
         self.reset()
@@ -165,14 +163,14 @@ class TableStore:
 
     # ------------------------------------------------------------ the changelog
 
-    async def restore(self, system: System) -> None:
+    async def restore(self, system: Services) -> None:
         """Read the changelog, as far as it has come; `receive` gets the rest."""
         self.reset()
         early = self._early = []
-        latest = await topics_of(system).broker.latest(self.changelog)
+        latest = await system.groups.broker.latest(self.changelog)
         self._early = None
         self.system = system
-        self._codec = self.changelog.codec.including(encoding_of(system).codec)
+        self._codec = self.changelog.codec.including(system.groups.codec)
         for key, entry in (*latest.items(), *early):
             self.receive(key, entry)
         self._worker = uuid4().hex[:12]
@@ -235,7 +233,7 @@ class TableStore:
         else:
             self.entries[key] = entry
 
-    def started(self) -> System:
+    def started(self) -> Services:
         """Return the system of the app."""
         if self.system is None:
             raise RuntimeError(f"{self.where} has no values before its app has started")

@@ -26,7 +26,6 @@ from effactor.streams._steps import MapItems
 from effactor.streams._stream import HANDLED, Running, Stream, a_plain_function, unacknowledged
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._topic import Key
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from effactor import stream_agents
@@ -281,7 +280,7 @@ class StreamT(Stream[V_co]):
             raise ValueError(f"group_by: the topic needs a name, and a lambda has none; {hint}")
         consumer = self._open()
         source = self.topic
-        partitions = topics_of(consumer.system).broker.count_partitions(source.parts[0])
+        partitions = consumer.system.groups.broker.count_partitions(source.parts[0])
         kind = object if self._steps else source.plain.type  # a step may make other events
         target = source.app.topic(
             f"{consumer.group}.by-{called}", value_type=kind, partitions=partitions

@@ -28,9 +28,8 @@ from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._replies import ReplyTopics
 from effactor.stream_agents._streams import StreamT
 from effactor.topics._topic import Subscription
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, public_of, system_of
-from effactor_interpreters.runtime.system.current_system import enter_system
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -46,11 +45,13 @@ class AppSystem:
 
     def __init__(self, app: App, broker: Broker | None) -> None:
         imported("App", "msgspec", "msgspec", "topics")
-        public = ActorSystem(app.id, broker=broker, renames=app.renames, codec=app.codec)
-        self.system: Final = system_of(public)
+        self.actor_system: Final = ActorSystem(
+            app.id, broker=broker, renames=app.renames, codec=app.codec
+        )
+        self.system: Final = Services(self.actor_system)
         self.system.bind()
         if app.on_system is not None:
-            app.on_system(public_of(self.system))
+            app.on_system(self.actor_system)
         self.has_begun: bool = False  # if not, it only asks others
         self.is_stopping: bool = False
         self.longest_pause: float = inf  # between two attempts of an event
@@ -61,7 +62,7 @@ class AppSystem:
         self._others: set[asyncio.Task[None]] = set()  # tasks, timers and what sends events on
         for agent in app.agents.values():  # whose workers may start later than their senders
             for part in agent.topic.parts:
-                topics_of(self.system).broker.begin(Subscription(part, agent.group))
+                self.system.groups.broker.begin(Subscription(part, agent.group))
 
     @cached_property
     def replies(self) -> ReplyTopics:
@@ -76,14 +77,14 @@ class AppSystem:
     async def start(self, tasks: Iterable[tuple[str, Call]]) -> None:
         """Start the agents and some tasks."""
         self.has_begun = True
-        enter_system(self.system)  # so that `async for` knows where to run streams
-        await topics_of(self.system).broker.start()
+        self.system.make_current()  # so that `async for` knows where to run streams
+        await self.system.groups.broker.start()
         if self._app.tables:
             await self._app.tables.restore(self.system)
         # All join their groups before any of them sends events to another.
         for agent in self._app.agents.values():
             self.instances += [Instance(agent) for _ in range(agent.concurrency)]
-        await topics_of(self.system).broker.start()  # then it knows the partitions, for `group_by`
+        await self.system.groups.broker.start()  # then it knows the partitions, for `group_by`
         for instance in self.instances:
             self.run(instance.agent.name, instance.run, agent=True)
         for name, function in tasks:
@@ -98,7 +99,7 @@ class AppSystem:
 
     async def reported(self, name: str, function: Call) -> None:
         """Call an async function, and report what it raises."""
-        enter_system(self.system)
+        self.system.make_current()
         try:
             with own_cancellation():
                 await function()
@@ -112,16 +113,14 @@ class AppSystem:
         self.is_stopping = True
         try:
             await _end(self._others, 0)
-            for loop in list(
-                topics_of(self.system).loops
-            ):  # over events, also those of code elsewhere
-                loop.end()
+            for reader in list(self.system.groups.readers):  # also those of code elsewhere
+                reader.end()
             await _end(self._agents, timeout)
             await _end(self.replies.sending, timeout)
         finally:
             self.replies.close()
             self._app.tables.close()
-            await public_of(self.system).shutdown(timeout=timeout)
+            await self.actor_system.shutdown(timeout=timeout)
 
 
 async def _end(tasks: set[asyncio.Task[None]], timeout: float | None) -> None:
@@ -164,7 +163,7 @@ def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], 
         raise ValueError(f"app.crontab: {what}, got {quoted(timezone)}") from None
 
     async def repeat(call: Call) -> None:
-        now = app.connected().system.world.now
+        now = app.connected().system.now
         while True:
             due = next(cronsim.CronSim(expression, now().astimezone(zone)))
             while (left := (due - now()).total_seconds()) > 0:  # noqa: ASYNC110 - the clock may be set

@@ -33,10 +33,9 @@ from effactor.streams._event_time import LONGEST
 from effactor.streams._windows import Windows
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import Key, topic
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.interface.services import Services
 
 V = TypeVar("V")
 W = TypeVar("W")
@@ -348,9 +347,9 @@ class Tables:
     def __len__(self) -> int:
         return len(self._stores)
 
-    async def restore(self, system: System) -> None:
+    async def restore(self, system: Services) -> None:
         """Read all tables from their changelogs, before the first event is handled."""
-        broker = topics_of(system).broker
+        broker = system.groups.broker
         changelogs = [store.changelog for store in self._stores.values()]
         self._detach = [broker.attach(self), *map(broker.listen, changelogs)]
         for store in self._stores.values():

@@ -46,7 +46,6 @@ from effactor.stream_agents._handling import send
 from effactor.stream_agents._stores import ChangelogWrite, Entry, TableStore
 from effactor.streams._event_time import moment
 from effactor.topics._codecs import TopicEnvelope
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,7 +55,7 @@ if TYPE_CHECKING:
     from effactor.streams._windows import Windows
     from effactor.topics._broker import Group
     from effactor.topics._topic import Key
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.interface.services import Services
 
 _NEVER: Final = datetime.min.replace(tzinfo=UTC)
 _RECENT: Final = range(2010, 2040)
@@ -114,7 +113,7 @@ class TimedStore(TableStore, ABC):
         if consumer.group not in self.groups.values():
             return [] if number is None else [number]
         live, size = (
-            [getattr(it, "group", "") for it in topics_of(consumer.system).loops],
+            [getattr(it, "group", "") for it in consumer.system.groups.readers],
             _size(consumer),
         )
         own = [at for at, its in self.groups.items() if its == consumer.group or its not in live]
@@ -147,7 +146,7 @@ class Expiring(TimedStore):
         self._gone: defaultdict[int, dict[Key, None]] = defaultdict(dict)  # but in the changelog
 
     @override
-    async def restore(self, system: System) -> None:
+    async def restore(self, system: Services) -> None:
         await super().restore(system)
         self._alive = OrderedDict(sorted(self._alive.items(), key=lambda item: item[1].time))
 
@@ -156,15 +155,15 @@ class Expiring(TimedStore):
         if self._alive.pop(key, None) is None and key in self.entries:
             del self._gone[self.entries[key].partition][key]
         if entry is not None:
-            entry.time = entry.time or self.started().world.now()  # it is older than the option
+            entry.time = entry.time or self.started().now()  # it is older than the option
             self._alive[key] = entry
-            if entry.time <= self.started().world.now() - self.expires:
+            if entry.time <= self.started().now() - self.expires:
                 self._alive.move_to_end(key, last=False)  # the broker may have refused its removal
         super().put(key, entry)
 
     @override
     def visible(self) -> dict[Key, Any]:
-        alive, oldest = self._alive, self.started().world.now() - self.expires
+        alive, oldest = self._alive, self.started().now() - self.expires
         while alive and next(iter(alive.values())).time <= oldest:
             key, entry = alive.popitem(last=False)
             self._gone[entry.partition][key] = None
@@ -278,7 +277,7 @@ class Windowed(TimedStore):
 
     def open_windows(self) -> dict[Key, dict[datetime, Key]]:
         """Return the changelog's keys of the open windows, by key and start."""
-        now = self.started().world.now()
+        now = self.started().now()
         if self.windows.time is None and (oldest := self.windows.oldest_open(now)) > self._shown:
             self._shown = oldest  # also if no event has closed the others yet
             for text, start in self._before(list(self._by_start), oldest):
@@ -369,13 +368,13 @@ class Windowed(TimedStore):
 
     @override
     def is_due(self, partition: int, clock: datetime) -> bool:
-        clock = self.started().world.now() if self.windows.time is None else clock
+        clock = self.started().now() if self.windows.time is None else clock
         starts = self._by_start[partition]
         return bool(starts) and not self.windows.is_open(min(starts), clock)
 
 
 def _size(consumer: EventConsumer) -> int:
-    return max(map(topics_of(consumer.system).broker.count_partitions, consumer.topic.parts))
+    return max(map(consumer.system.groups.broker.count_partitions, consumer.topic.parts))
 
 
 def _discard(groups: dict[Any, dict[Any, Key]], group: Any, member: Any) -> None:
@@ -440,7 +439,7 @@ async def _pass_time(
 
 async def _groups(consumer: EventConsumer) -> list[Group]:
     """Describe the group in each topic of a consumer. Kafka knows it once it has partitions."""
-    names, group = consumer.topic.topics, topics_of(consumer.system).broker.group
+    names, group = consumer.topic.topics, consumer.system.groups.broker.group
     while True:
         found = [it for name in names if (it := await group(name, consumer.group))]
         if len(found) == len(names):

@@ -15,7 +15,6 @@ from effactor.errors import Undecodable
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import topic
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -66,7 +65,7 @@ def test_an_event_sees_what_those_before_it_have_changed(world: World) -> None:
                 sums["a"] += amount
 
         async with app:
-            broker: Any = topics_of(app.connected().system).broker
+            broker: Any = app.connected().system.groups.broker
             publish = broker.publish
 
             async def later(*message: Any) -> None:
@@ -216,7 +215,7 @@ def test_whoever_only_reads_a_table_does_not_change_it(world: World) -> None:
             await reads.ask({"at": 1000}, partition=0)
             await books.ask({"at": 2, "amount": 6})
             await asyncio.sleep(10)
-            assert not app.connected().system.dead_letters
+            assert not app.connected().actor_system.dead_letters
             return seen, *recent.windows("a").values(), *counts.windows("a").values()
 
     assert world.run(body) == ([1, [5], []], [5, 6], 2)
@@ -292,7 +291,7 @@ def test_windows_close_after_a_restart_too(world: World) -> None:
             for key, at in (("b", 0), ("c", 100), ("d", 200)):
                 await books.ask({"key": key, "at": at})
             changelog = topic("bank-counts-windows-changelog", object)
-            return list(await topics_of(app.connected().system).broker.latest(changelog))
+            return list(await app.connected().system.groups.broker.latest(changelog))
 
     assert world.run(body) == ["open 0", "1970-01-01T00:03:00.000000+00:00/d"]
 
@@ -310,7 +309,7 @@ def test_an_event_whose_changes_the_broker_refuses_comes_again(world: World, *, 
                 sums["b"] += amount
 
         async with app:
-            broker: Any = topics_of(app.connected().system).broker
+            broker: Any = app.connected().system.groups.broker
             publish = broker.publish
 
             def fails(*message: Any) -> None:
@@ -345,7 +344,7 @@ def test_what_the_broker_does_not_have_yet_is_not_overwritten(world: World) -> N
                 sums["a"] += amount
 
         async with app:
-            broker: Any = topics_of(app.connected().system).broker
+            broker: Any = app.connected().system.groups.broker
             publish, last = broker.publish, [asyncio.ensure_future(asyncio.sleep(0))]
 
             async def later(before: asyncio.Future[None], *message: Any) -> None:

@@ -16,8 +16,6 @@ from effactor.stream_agents import App, Record, StreamT
 from effactor.streams import every, stream_of
 from effactor.topics import Encoded, topic
 from effactor.topics._codecs import TopicEnvelope
-from effactor_interpreters.runtime.system.actor_system import public_of
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -183,7 +181,7 @@ def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
             await wrong.stop()
             asked_with = client.connected().system
             await client.start()
-            assert asked_with.closing
+            assert asked_with.is_closing
             await client.stop()
             return answers
 
@@ -290,7 +288,7 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
         app = App("fast")
         add = adding(app)
         async with app:
-            broker: Any = topics_of(app.connected().system).broker
+            broker: Any = app.connected().system.groups.broker
             publish = broker.publish
 
             def and_wait(*message: Any) -> Any:
@@ -363,7 +361,7 @@ def test_asks_are_programs_too(world: World) -> None:
 
 def in_a_second(app: App, topic: str) -> None:
     """Let the broker need a second for each message of a topic, as a server does."""
-    broker: Any = topics_of(app.connected().system).broker
+    broker: Any = app.connected().system.groups.broker
     publish = broker.publish
 
     async def later(*message: Any) -> None:
@@ -414,10 +412,12 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 await add.send(value=Add(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
                 envelope = TopicEnvelope(Add(a, 1), reply_to="no topic")
-                await public_of(app.connected().system).publish(add.topic.parts[0], envelope)
+                await app.connected().actor_system.publish(add.topic.parts[0], envelope)
             result = await add.ask(Add(1, 1))
             await asyncio.sleep(2)
-            return result, [str(dead_letter) for dead_letter in app.connected().system.dead_letters]
+            return result, [
+                str(dead_letter) for dead_letter in app.connected().actor_system.dead_letters
+            ]
 
     result, dead_letters = world.run(body)
     assert result == 2
@@ -441,7 +441,7 @@ def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) ->
             ask = asyncio.create_task(add.ask(Add(1, 2), reply_to=shared, correlation_id="7"))
             await asyncio.sleep(0.1)
             await shared.send(value=Add(1, 1))
-            broker = topics_of(app.connected().system).broker
+            broker = app.connected().system.groups.broker
             for data in (b"{}", b"7", b'{"type":"int","value":0,"correlation_id":["7"]}'):
                 for name in ("effactor:Envelope", "shop:Order"):
                     broker.publish(topic("shared", object), Encoded(name, data), None, None)

@@ -72,7 +72,9 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
             for value in (1, 2, 3):
                 await flaky.cast(value)
             await until(lambda: 3 in got)
-            return got, [dead_letter.message for dead_letter in app.connected().system.dead_letters]
+            return got, [
+                dead_letter.message for dead_letter in app.connected().actor_system.dead_letters
+            ]
 
     assert world.run(body) == ([1, 2, 2, 2, 2, 2, 3], [2])
 
@@ -106,7 +108,7 @@ def test_an_event_that_fails_before_it_is_sent_on_is_like_any_other(
             return (
                 attempts,
                 got,
-                [dead_letter.message for dead_letter in app.connected().system.dead_letters],
+                [dead_letter.message for dead_letter in app.connected().actor_system.dead_letters],
             )
 
     assert world.run(body) == ([3, *[0] * 5, 2, 0, 6], [4, 6, 2], [0])
@@ -269,7 +271,7 @@ def test_an_event_that_kills_its_workers_is_dead_lettered(world: World) -> None:
                 await asyncio.sleep(0.1)
             await asyncio.sleep(0.1)
             dead_letters = [
-                dead_letter.message for dead_letter in app.connected().system.dead_letters
+                dead_letter.message for dead_letter in app.connected().actor_system.dead_letters
             ]
             await app.stop(timeout=0)
         return got, dead_letters
@@ -337,7 +339,7 @@ def test_an_event_that_takes_longer_than_its_lease_is_dead_lettered(world: World
             dead_letters = [
                 dead_letter.message
                 for app in (first, second)
-                for dead_letter in app.connected().system.dead_letters
+                for dead_letter in app.connected().actor_system.dead_letters
             ]
         return got, dead_letters
 
@@ -358,7 +360,7 @@ def test_no_event_that_cannot_be_read_comes_again(world: World) -> None:
             await wrong.topic("numbers", value_type=str).send(value="one")
             await asyncio.sleep(1)
             await wrong.stop()
-            return list(broker.unacknowledged()), len(right.connected().system.dead_letters)
+            return list(broker.unacknowledged()), len(right.connected().actor_system.dead_letters)
 
     assert world.run(body) == ([], 1)
 

@@ -63,7 +63,7 @@ async def test_the_event_in_which_a_loop_is_left_is_handled(world: World) -> Non
             await reads.cast(value)
         await asyncio.sleep(1)
         assert dict(seen) == {0: "header", 1: -1, 4: 0}
-        assert len(app.connected().system.dead_letters) == 1
+        assert len(app.connected().actor_system.dead_letters) == 1
 
 
 @in_one_world

@@ -19,7 +19,6 @@ from effactor.errors import MessageDropped
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription, topic
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
@@ -127,7 +126,7 @@ def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_on
                 to = sender.topics[source % len(sender.topics)]
                 await to.send(value=views[-1], partition=source % 3)
             await asyncio.sleep(pause)
-        dead_letters = await topics_of(workers[0].app.connected().system).broker.dead_letters()
+        dead_letters = await workers[0].app.connected().system.groups.broker.dead_letters()
         for each in (*workers, sender):
             await each.app.stop()
         return dead_letters
@@ -259,7 +258,7 @@ async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) ->
             yield
 
     async with app:
-        now = app.connected().system.world.now().timestamp()
+        now = app.connected().system.now().timestamp()
         await count.ask(now + 80_000)
         await count.ask(now + 160_000)  # from the latest time in the table
         with pytest.raises(RuntimeError, match=r"more than 1 day.*increase ahead="):

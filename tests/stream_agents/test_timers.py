@@ -79,7 +79,7 @@ def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> Non
 
         @app.crontab("30 6 * * *", timezone="Asia/Tokyo", on_leader=on_leader)
         async def report() -> None:
-            calls.append(app.connected().system.world.now().astimezone(ZoneInfo("Asia/Tokyo")))
+            calls.append(app.connected().system.now().astimezone(ZoneInfo("Asia/Tokyo")))
 
         async with app:
             await asyncio.sleep(2 * 86400)

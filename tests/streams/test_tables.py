@@ -22,9 +22,9 @@ from effactor.stream_agents._tables import Tables
 from effactor.streams._join import Both
 from effactor.topics import topic
 from effactor.topics._broker import Batch, Output
-from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.system.actor_system import public_of
 from effactor_interpreters.runtime.system.current_system import current_system
-from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -42,9 +42,14 @@ class Event(NamedTuple):
     number: int = 1
 
 
+def services() -> Services:
+    """Return those of the current system."""
+    return Services(public_of(current_system("test")))
+
+
 def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str = "") -> Changes:
     """Begin to handle an event, as a consumer does."""
-    system = current_system("begin")
+    system = services()
 
     def dead_letter(_batch: Any, _number: int, *details: Any) -> None:
         system.dead_letter(*details)
@@ -56,7 +61,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     member = SimpleNamespace(dead_letter=dead_letter)
     batch = Batch("events", partition, 0, [], 0, 0)
     origin = origin_of(consumer, "events")
-    changes = Changes(event, system.world.now(), (member, batch, 0), source, origin)
+    changes = Changes(event, system.now(), (member, batch, 0), source, origin)
     changes.consumer = consumer
     changes.number = 1
     consumer.handled = 0
@@ -64,7 +69,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
 
 
 def acknowledge(outputs: list[Output], *, is_stored: bool = True) -> None:
-    broker: Any = topics_of(current_system("save")).broker
+    broker: Any = services().groups.broker
     for publication, done in last_entries(outputs):
         if is_stored:
             broker.accept(*publication)
@@ -165,7 +170,7 @@ def test_tables_equal_a_recount_of_all_events(
     async def body(system: ActorSystem) -> Any:
         processes = [Process(), Process()]
         for process in processes:
-            await process.tables.restore(system_of(system))
+            await process.tables.restore(Services(system))
         following = [0, 0]  # the next event of each partition
         stored = [0, 0]
         waiting: list[Output] = []
@@ -187,7 +192,7 @@ def test_tables_equal_a_recount_of_all_events(
                 if number % 2:
                     processes[0].tables.close()
                     processes[0] = Process()
-                    await processes[0].tables.restore(system_of(system))
+                    await processes[0].tables.restore(Services(system))
             elif following[part] < len(history[part]):
                 changes = processes[0].change(history[part][following[part]], part)
                 if what == "fail":
@@ -197,7 +202,7 @@ def test_tables_equal_a_recount_of_all_events(
                 if what == "handle":
                     following[part] += 1
         restored = Process()
-        await restored.tables.restore(system_of(system))
+        await restored.tables.restore(Services(system))
         dead_letters = {letter.message for letter in system.dead_letters}
         return [process.values() for process in (*processes, restored)], dead_letters
 
@@ -212,7 +217,7 @@ def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
         process = Process()
         with pytest.raises(RuntimeError, match="'sums' has no values before its app has started"):
             len(process.sums)
-        await process.tables.restore(system_of(system))
+        await process.tables.restore(Services(system))
         with pytest.raises(RuntimeError, match="'sums': only an agent that handles an event"):
             process.sums["a"] = 1
         await process.handle(Event("a", 0))
@@ -226,7 +231,7 @@ def test_only_code_that_handles_an_event_changes_tables(world: World) -> None:
 def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         process = Process()
-        await process.tables.restore(system_of(system))
+        await process.tables.restore(Services(system))
         await process.handle(Event("a", 0, 5))
         changes = begin(Event("a", 0), concurrency=3)
         assert process.sums["a"] == 5
@@ -248,8 +253,8 @@ def test_an_agent_with_concurrency_may_only_read_tables(world: World) -> None:
 def test_reading_a_key_does_not_add_it_and_a_removed_one_is_gone(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        broker = topics_of(system_of(system)).broker
-        await process.tables.restore(system_of(system))
+        broker = Services(system).groups.broker
+        await process.tables.restore(Services(system))
         for event in (Event("a", 0), Event("b", 0)):
             await process.handle(event)
         changes = begin(Event("a", 0))
@@ -372,7 +377,7 @@ def test_the_values_in_windows_may_change_in_place(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("x", default=list[int], windows=hopping(2, 1, time="time"))
-        await tables.restore(system_of(system))
+        await tables.restore(Services(system))
         for number in (1, 2):
             changes = begin(Event("a", 1))
             for values in table["a"].values():
@@ -387,14 +392,14 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("x", default=list[int], windows=tumbling(10, time="time"))
-        await tables.restore(system_of(system))
+        await tables.restore(Services(system))
         for time in (0, 10, 20, 5):
             changes = begin(Event("a", time))
             for values in table["a"].values():
                 values.append(time)
             save(changes)
         changelog = topic("bank-x-windows-changelog", object)
-        entries = (await topics_of(system_of(system)).broker.latest(changelog)).values()
+        entries = (await Services(system).groups.broker.latest(changelog)).values()
         values = [json.loads(it.data)["value"] for it in entries if it.type_name.endswith("Entry")]
         return values, [letter.message.time for letter in system.dead_letters]
 
@@ -407,7 +412,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
 def test_the_keys_of_a_table_have_no_expired_windows(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        await process.tables.restore(system_of(system))
+        await process.tables.restore(Services(system))
         for event in (Event("old", 0), Event("new", 100)):
             await process.handle(event)
         return list(process.windowed), len(process.windowed), "old" in process.windowed
@@ -419,7 +424,7 @@ def test_windows_of_the_time_of_day_expire_without_events() -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60))
-        await tables.restore(system_of(system))
+        await tables.restore(Services(system))
         changes = begin(Event("a", 0))
         table["a"] += 1
         save(changes)
@@ -435,15 +440,15 @@ def test_windows_expire_after_a_recovery(world: World) -> None:
 
     async def body(system: ActorSystem) -> Any:
         process = Process()
-        await process.tables.restore(system_of(system))
+        await process.tables.restore(Services(system))
         for number in range(100):
             await process.handle(Event(f"key {number}", 0))
         restored = Process()
-        await restored.tables.restore(system_of(system))
+        await restored.tables.restore(Services(system))
         assert len(restored.windowed) == 100
         await restored.handle(Event("new", 100))
         return list(
-            await topics_of(system_of(system)).broker.latest(
+            await Services(system).groups.broker.latest(
                 topic("bank-windowed-windows-changelog", object)
             )
         )
@@ -455,7 +460,7 @@ def test_no_window_expires_before_its_end(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("minutes", default=int, windows=tumbling(60, time="time"))
-        await tables.restore(system_of(system))
+        await tables.restore(Services(system))
         for event in (Event("a", 0), Event("b", 59), Event("a", 1)):
             changes = begin(event)
             table[event.key] += 1
@@ -468,7 +473,7 @@ def test_no_window_expires_before_its_end(world: World) -> None:
 async def test_an_event_that_was_refused_closes_no_windows(world: World) -> None:
     """As if a worker takes too long for it: it comes again, and perhaps never counts."""
     process = Process()
-    await process.tables.restore(current_system("test"))
+    await process.tables.restore(services())
     for time in (100, 0):
         changes = begin(Event("a", time))
         process.windowed["a"] += 1
@@ -490,7 +495,7 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
             define("x", default=0)
         with pytest.raises(TypeError, match="'x': default must be a function"):
             define("x", windows=tumbling(60))
-        await process.tables.restore(system_of(system))
+        await process.tables.restore(Services(system))
         with pytest.raises(RuntimeError, match="'x': tables are read when the app starts"):
             define("x")
         changes = begin(Event("a", 0))
@@ -507,7 +512,7 @@ def test_a_table_is_refused_if_it_makes_no_sense(world: World) -> None:
 
 async def test_the_clocks_of_sources_go_back_with_events_that_were_refused(world: World) -> None:
     process = Process()
-    await process.tables.restore(current_system("test"))
+    await process.tables.restore(services())
     for source, time, is_stored in (("x", 100, False), ("y", 100, True), ("x", 0, True)):
         changes = begin(Event("a", time), source=source)
         changes.consumer.sources = 2
@@ -521,7 +526,7 @@ def test_an_expired_key_stays_gone_if_its_removal_is_refused() -> None:
     async def body(system: ActorSystem) -> Any:
         tables = Tables("bank")
         table = tables.table("x", default=int, expires=10)
-        await tables.restore(system_of(system))
+        await tables.restore(Services(system))
         for key, is_stored in (("a", True), ("b", True), ("c", False)):
             changes = begin(Event(key, 0))
             table[key] += 1

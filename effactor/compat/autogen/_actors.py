@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from typing_extensions import override
 
@@ -11,26 +11,22 @@ from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy
-from effactor.actors._virtual import VirtualId
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import HANDLING, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.actors.activation import Activation, Activations, activations_of
-from effactor_interpreters.runtime.actors.actor_cell import ActorCell
-from effactor_interpreters.runtime.actors.spawning import create
-from effactor_interpreters.runtime.state.loop_checks import check_here
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, public_of, system_of
+from effactor_interpreters.runtime.interface.keyed_actors import KeyedActors
+from effactor_interpreters.runtime.interface.services import Services
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from effactor.actors._envelope import Middleware
+    from effactor.actors._ref import ActorRef
     from effactor.actors._supervision import ShutdownMode, When
     from effactor.compat.autogen._ids import AgentId
     from effactor.compat.autogen._instances import AgentInstances
     from effactor.compat.autogen._observer import Observer
-    from effactor_interpreters.runtime.state.system import System
 
 
 class Wake:
@@ -83,7 +79,7 @@ class OverlappingHost(AgentHost, reentrant=True):
     @override
     async def on_stopped(self) -> None:
         """Close the agent if only this actor ends. If the engine stops, the agent stays."""
-        if not system_of(self.context.system).closing:
+        if not Services(self.context.system).is_closing:
             await self._agents.forget(self._id)
 
 
@@ -111,57 +107,39 @@ class AgentActors:
         self._props = props("LocalAgentEngine", {"middlewares": middlewares})
         # Whether agents that never wait may be actors without settings, which are quicker.
         self._may_be_plain = idle_seconds is None and not middlewares
-        self._plain: dict[AgentId, ActorCell] = {}
-        self._virtual: Activations | None = None
-        self._active: Mapping[Any, Activation] = {}  # of `_virtual`, by type and key
+        self._actors: KeyedActors | None = None
 
     @property
-    def system(self) -> System:
-        """The current system."""
-        return self._activations().system
+    def system(self) -> Services:
+        """The services of the current system."""
+        return self._current().services
 
-    def _activations(self) -> Activations:
-        """Return the virtual actors of the current system, which is made if there is none."""
-        if self._virtual is not None:
-            return self._virtual
-        system = system_of(ActorSystem(strategy=_RESUMES))
-        system.bind()
-        system.is_private = True  # nothing is lost if it is idle when its event loop ends
-        self._virtual = activations_of(system)
-        self._virtual.idle = self._idle
-        self._active = self._virtual.active
-        return self._virtual
+    def _current(self) -> KeyedActors:
+        """Return the actors of the current system, which is made if there is none."""
+        if self._actors is None:
+            self._actors = KeyedActors(_RESUMES, self._idle)
+        return self._actors
 
-    def find(self, agent_id: AgentId) -> ActorCell:
+    def find(self, agent_id: AgentId) -> ActorRef[Delivery | Wake]:
         """Return the actor of an agent."""
-        cell = self._plain.get(agent_id)
-        if cell is not None:
-            return cell
-        active = self._active.get(agent_id)  # an id is a tuple of type and key
-        if active is not None:
-            return active.cell
+        if self._actors is not None:
+            ref = self._actors.find(agent_id)  # an id is a tuple of type and key
+            if ref is not None:
+                return ref
         return self._spawn(agent_id)
 
-    def _spawn(self, agent_id: AgentId) -> ActorCell:
+    def _spawn(self, agent_id: AgentId) -> ActorRef[Delivery | Wake]:
         if self.held.closed:
             reason = "belongs to a closed engine; call start() of the engine first"
             raise ActorStopped(str(agent_id), reason=reason)
-        virtual = self._activations()
-        check_here(virtual.system, "engine")  # builders run on its loop
-        name = VirtualId(agent_id.type, agent_id.key)
+        actors = self._current()
+        actors.services.check_thread("engine")  # builders run on the event loop of the system
         arguments = (self._agents, self._observer, agent_id)
         agent = self._agents.find_nowait(agent_id)
         # Only a `RoutedAgent` has `may_wait`. Any other agent may wait.
         if agent is None or not self._may_be_plain or getattr(agent, "may_wait", True):
-            host: Any = partial(OverlappingHost, *arguments)  # a factory in place of a class
-            return Activation(virtual, name, host, self._props).running()
-        host = partial(AgentHost, *arguments)
-        path = name.path.removeprefix("/")
-        # Without the context variables of the request that happens to be the first.
-        cell = virtual.context.copy().run(create, virtual.system, None, host, path)
-        cell.variables.run(HANDLING.set, agent_id)
-        self._plain[agent_id] = cell
-        return cell
+            return actors.start_virtual(agent_id, partial(OverlappingHost, *arguments), self._props)
+        return actors.start_plain(agent_id, partial(AgentHost, *arguments), HANDLING, agent_id)
 
     async def agent(self, agent_id: AgentId) -> Agent:
         """Return an agent, built if need be."""
@@ -173,17 +151,13 @@ class AgentActors:
     @property
     def waiting(self) -> int:
         """The number of messages in mailboxes, whose handlers have not begun."""
-        queues = [activation.cell.queue for activation in self._active.values()]
-        plain = sum(len(cell.mailbox or ()) for cell in self._plain.values())
-        return plain + sum(queue.waiting for queue in queues if queue is not None)
+        return 0 if self._actors is None else self._actors.waiting
 
     async def end(self, mode: ShutdownMode | When) -> bool:
         """Shut the system down; the agents stay. Return False if another call did it first."""
-        ending = self._activations()
-        await public_of(ending.system).shutdown(mode, timeout=None)
-        if self._virtual is not ending:
+        ending = self._current()
+        await ending.services.actor_system.shutdown(mode, timeout=None)
+        if self._actors is not ending:
             return False
-        self._virtual = None
-        self._active = {}
-        self._plain.clear()
+        self._actors = None
         return True

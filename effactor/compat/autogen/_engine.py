@@ -23,7 +23,6 @@ from effactor.compat.autogen._contexts import (
     MessageContext,
     also_spelled,
 )
-from effactor.compat.autogen._held_messages import settle
 from effactor.compat.autogen._ids import (
     AgentId,
     AgentMetadata,
@@ -35,8 +34,7 @@ from effactor.compat.autogen._ids import (
 from effactor.compat.autogen._instances import AgentInstances
 from effactor.compat.autogen._observer import MessageSerializer, Observer
 from effactor.errors import ActorStopped, AskCancelled
-from effactor_interpreters.runtime.state.dead_letters import CLOSED
-from effactor_interpreters.runtime.state.system import MANY_TOLD
+from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
     from opentelemetry import trace as otel_trace
@@ -166,7 +164,7 @@ class LocalAgentEngine:
         else:
             self._publish(delivery)
         system = self._actors.system
-        if system.told >= MANY_TOLD:
+        if system.has_sent_many():
             await system.let_others_run()  # or a loop that only publishes would block others
 
     def _publish(self, delivery: Delivery) -> None:
@@ -186,8 +184,9 @@ class LocalAgentEngine:
                 try:
                     self._actors.find(agent_id).tell_nowait(delivery, delivery.options)
                 except ActorStopped as error:  # the engine stops, and builds no agents any more
-                    system.dead_letter(delivery, f"/{system.name}/{agent_id}", str(error), CLOSED)
-        system.told += len(agents)
+                    target = f"/{system.actor_system.name}/{agent_id}"
+                    system.dead_letter(delivery, target, str(error), Loss.SHUT_DOWN)
+        system.count_sent(len(agents))
 
     def _delivery(
         self,
@@ -199,7 +198,7 @@ class LocalAgentEngine:
     ) -> Delivery:
         if message_id is None:
             if not self._id_prefix:
-                self._id_prefix = self._actors.system.world.identity()
+                self._id_prefix = self._actors.system.unique_id()
             message_id = f"{self._id_prefix}-{next(self._numbers)}"
         options = None
         if token is None:
@@ -464,10 +463,7 @@ class LocalAgentEngine:
         self._observer.raise_errors()
 
     async def _is_quiet(self) -> bool:
-        system = self._actors.system
-        quiet = system.loop.create_future()
-        system.world.when_quiet(system, partial(settle, quiet))
-        await quiet
+        await self._actors.system.until_quiet()
         return True
 
     async def _stop(self, mode: ShutdownMode | When) -> None:

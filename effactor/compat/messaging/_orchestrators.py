@@ -21,7 +21,8 @@ from effactor.compat.messaging._agents import (
     respond,
 )
 from effactor.errors import ActorStopped
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
@@ -128,7 +129,7 @@ class AsyncOrchestrator:
         try:
             return await self._router.ask(message, options=options)
         except ActorStopped:
-            if not system_of(self._system).closing:
+            if not Services(self._system).is_closing:
                 raise
             return AgentResponse.error("SHUTTING_DOWN", "no more messages", message.correlation_id)
         finally:

@@ -20,6 +20,7 @@ from effactor._quoting import quoted
 from effactor.actors._envelope import MessageKind, SendOptions
 from effactor.actors._mailbox_order import Full, Inbox, Overflow, Queued
 from effactor.actors._mailboxes import Mailbox
+from effactor.actors._message import is_declared
 from effactor.errors import (
     AskCancelled,
     AskLost,
@@ -45,7 +46,6 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.state.replies import ROOM_OF, handler_failed, settle
 from effactor_interpreters.runtime.topics.group_consumer import ACKNOWLEDGE_INTERVAL, GroupConsumer
 from effactor_interpreters.runtime.topics.part import topics_of

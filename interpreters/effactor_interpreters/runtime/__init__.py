@@ -2,6 +2,7 @@
 
 Each folder imports only from those after it in this list, also for types:
 
+* `interface`: all that libraries may use, besides `ActorSystem`
 * `virtual`: the registry of virtual actors, and its store in SQLite
 * `system`: `ActorSystem`, `self.context`, what each operation of a program does, events, metrics
 * `topics`: who receives what is published

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Never, cast
 
 from effactor._arguments import waiting_time
 from effactor._quoting import quoted
+from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
 from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, HandlerFailed
@@ -16,7 +17,6 @@ from effactor.programs._operation import check_stop_mode
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.runtime.asking.reply_consumers import ReplyStream
 from effactor_interpreters.runtime.state.dead_letters import NOBODY
-from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.turns.current_task import known_as
 
 if TYPE_CHECKING:

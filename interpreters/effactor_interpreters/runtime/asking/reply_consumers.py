@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from asyncio import CancelledError, Future
-from dataclasses import dataclass
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from typing_extensions import TypeVar, override
 
+from effactor.streams._iterated import Iterated
 from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import outsider
@@ -27,7 +27,7 @@ from effactor_interpreters.runtime.state.replies import (
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator
+    from collections.abc import Callable, Iterator
 
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
@@ -36,51 +36,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 T = TypeVar("T")
-
-
-class Iterated(Generic[T]):
-    """Items for one `async for`. To leave the loop early stops whatever makes them.
-
-    It is an async context manager, too, for code that keeps it in a variable.
-    """
-
-    def __init__(self) -> None:
-        self._loops: int = 0
-
-    def __aiter__(self) -> Loop[T]:
-        """Iterate over the items, once."""
-        self._loops += 1
-        return Loop(self.__anext__, self._loop_ended)
-
-    def _loop_ended(self) -> None:
-        """Leave it, unless others iterate over it."""
-        self._loops -= 1
-        if not self._loops:
-            self._forgotten()
-
-    async def __anext__(self) -> T:
-        """Wait for the next item."""
-        raise NotImplementedError
-
-    async def aclose(self) -> None:
-        """Leave it."""
-        raise NotImplementedError
-
-    async def __aenter__(self) -> Self:
-        """Return itself."""
-        return self
-
-    async def __aexit__(self, *_error: object) -> None:
-        """Leave it."""
-        await self.aclose()
-
-    def __del__(self) -> None:
-        """Close it, because no other code can do this."""
-        self._forgotten()
-
-    def _forgotten(self) -> None:
-        """Leave it if it has not ended. Called on any thread, perhaps more than once."""
-        raise NotImplementedError
 
 
 class Pulled(Iterated[T]):
@@ -115,38 +70,6 @@ class Pulled(Iterated[T]):
                 raise StopAsyncIteration
             for item in found:
                 return item
-
-
-@dataclass(eq=False, repr=False, slots=True)
-class Loop(Generic[T]):
-    """One `async for`. Only the loop itself refers to it, so `break` is its end.
-
-    The items cannot tell by their own end: they may be kept in a variable.
-    """
-
-    _next: Callable[[], Coroutine[Any, Any, T]]
-    _ended: Callable[[], None]
-    _has_begun: bool = False
-
-    def __aiter__(self) -> Self:
-        """Return the loop."""
-        return self
-
-    def __anext__(self) -> Coroutine[Any, Any, T]:
-        """Wait for the next item."""
-        return self._next() if self._has_begun else self._first()
-
-    async def _first(self) -> T:
-        """Keep the loop until its first item: in `anext(aiter(items))`, nothing else does."""
-        self._has_begun = True
-        try:
-            return await self._next()
-        finally:
-            del self  # or the traceback of an error would keep it
-
-    def __del__(self) -> None:
-        """Learn that the loop is over."""
-        self._ended()
 
 
 def on_its_thread(system: System, function: Callable[..., object], *args: Any) -> None:

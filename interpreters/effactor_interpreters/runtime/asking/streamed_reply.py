@@ -16,13 +16,13 @@ from weakref import ref
 
 from typing_extensions import override
 
+from effactor.actors._message import is_declared
 from effactor.errors import AskCancelled, AskTimeout, Deadlock
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import Outsider, fail, find_cycle
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
-from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
 from effactor_interpreters.runtime.state.system import MAX_DEPTH
 from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer

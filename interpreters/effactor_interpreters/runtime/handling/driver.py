@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
-from effactor.actors._message import PLAIN
+from effactor.actors._message import PLAIN, is_declared
 from effactor.errors import ActorStopped
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
@@ -40,7 +40,6 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     STASHED,
     WORK,
     as_raised,
-    is_declared,
     is_fatal,
     is_unhandled,
     note_handling,

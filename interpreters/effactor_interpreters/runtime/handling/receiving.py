@@ -11,7 +11,7 @@ from asyncio import CancelledError
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors._message import PLAIN
+from effactor.actors._message import PLAIN, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
 from effactor.programs._call import current_key
 from effactor_interpreters.fibers.context_propagation import using
@@ -28,13 +28,7 @@ from effactor_interpreters.runtime.handling.middleware import (
 )
 from effactor_interpreters.runtime.state.dead_letters import Refusal
 from effactor_interpreters.runtime.state.envelope import ACTS_FOR, MessageEnvelope
-from effactor_interpreters.runtime.state.handler_outcomes import (
-    COROUTINE,
-    STASHED,
-    WORK,
-    is_closed,
-    is_declared,
-)
+from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED, WORK, is_closed
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:

@@ -28,13 +28,13 @@ from typing_extensions import override
 
 from effactor._quoting import class_of, quoted
 from effactor.actors._envelope import Middleware
+from effactor.actors._message import is_declared
 from effactor.actors._virtual import ROOT
 from effactor.errors import AskTimeout, Failed, HandlerFailed, StoreFailed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
-from effactor_interpreters.runtime.state.handler_outcomes import is_declared
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.storage.store import StoredReply
 

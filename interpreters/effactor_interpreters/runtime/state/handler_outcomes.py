@@ -10,8 +10,8 @@ from asyncio import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._behavior import NoGuardHolds
-from effactor.actors._message import declared
-from effactor.errors import Failed, HandlerFailed, Unhandled, is_one_of
+from effactor.actors._message import is_declared
+from effactor.errors import Failed, HandlerFailed, Unhandled
 from effactor.programs._program import Program
 from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
@@ -63,12 +63,6 @@ def is_fatal(cell: Cell, error: BaseException) -> bool:
     if isinstance(error, GeneratorExit):
         return is_closed(cell, error)
     return isinstance(error, FATAL)
-
-
-def is_declared(message: object, error: BaseException) -> bool:
-    """Tell whether an exception is a reply that its message declares."""
-    failures = declared(type(message)).failures
-    return is_one_of(error.error if isinstance(error, Failed) else error, failures)
 
 
 def is_unhandled(target: Cell, message: object, error: BaseException) -> bool:

@@ -24,11 +24,12 @@ from effactor.programs._sending import Ask, AskEphemeral
 from effactor.programs._spawn_stop_join import Join, Lookup, Stop
 from effactor.programs._streamed_replies import CREDITS
 from effactor.programs._structure import function_name
+from effactor.streams._iterated import Iterated
 from effactor_interpreters.fibers.outcomes import LATER, AtOnce, OperationFailed
 from effactor_interpreters.fibers.synchronous import answer_of, as_exception
 from effactor_interpreters.runtime.actors.ephemeral_ask import make, messages_for, start
 from effactor_interpreters.runtime.actors.finding import binding_for
-from effactor_interpreters.runtime.asking.reply_consumers import Iterated, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import on_its_thread
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
 from effactor_interpreters.runtime.state.closed_mailbox import why_stopped

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 from typing_extensions import override
 
 from effactor.programs._do import Do, program
+from effactor.streams._iterated import Iterated
 from effactor.streams._sources import AwaitSource, Open, Opened
 from effactor.streams._stream import HANDLED, Stream
 from effactor.topics._topic import Subscription
-from effactor_interpreters.runtime.asking.reply_consumers import Iterated, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import on_its_thread
 from effactor_interpreters.runtime.asking.stream_sources import (
     Channel,
     Iteration,

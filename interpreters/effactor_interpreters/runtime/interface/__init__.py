@@ -1,0 +1,15 @@
+"""What libraries, such as agents, may use of the runtime besides `ActorSystem` and `ActorRef`.
+
+* `services`: the clock, the log, the dead letters and the event loop of a system
+* `consumer_groups`: the broker of a system, and its consumer groups for code outside of actors
+* `losses`: the causes of a library's dead letters
+* `ephemeral_actor`: an actor that is started for one request, which it answers with a stream
+* `keyed_actors`: a private system whose actors are started by their first message
+* `handler_support`: what a base class of actors can learn about the message that it handles
+
+No signature here has a cell, a reply or the inner `System`, so these can change without a change
+of any library. A library uses the public API where that is enough, and nothing is added here that
+the public API can do.
+
+Does not belong here: what only one library means by these things, such as tasks, agents and tables.
+"""

@@ -1,0 +1,102 @@
+"""`KeyedActors`: a system that belongs to a library, with one actor for each type and key."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, cast, final
+
+from typing_extensions import TypeVar
+
+from effactor.actors._virtual import VirtualId
+from effactor_interpreters.runtime.actors.activation import Activation, activations_of
+from effactor_interpreters.runtime.actors.spawning import create
+from effactor_interpreters.runtime.interface.services import Services
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from contextvars import ContextVar
+
+    from effactor.actors._actor import Actor
+    from effactor.actors._ref import ActorRef
+    from effactor.actors._spawn_options import Props
+    from effactor.actors._supervision import AfterIdle, SupervisorStrategy
+    from effactor_interpreters.runtime.state.cell import Cell
+
+T = TypeVar("T")
+
+
+@final
+class KeyedActors:
+    """Actors that are found by a pair of type and key, and started without `await`.
+
+    Unlike `VirtualActorRegistry`, it lets the library make each actor with arguments of its own.
+    No actor gets the context variables of the code that happens to start it. The system need not
+    be shut down: if it is idle when its event loop ends, there is no warning.
+
+    Attributes:
+        services: Those of its system.
+    """
+
+    def __init__(self, strategy: SupervisorStrategy, idle: AfterIdle | None) -> None:
+        """Make a system on the running event loop.
+
+        Args:
+            strategy: The supervisor strategy of all actors.
+            idle: When virtual actors stop; None for never.
+        """
+        self.services: Final = Services(ActorSystem(strategy=strategy))
+        self._system = system_of(self.services.actor_system)
+        self._system.bind()
+        self._system.is_private = True
+        self._activations = activations_of(self._system)
+        self._activations.idle = idle
+        # A `VirtualId` equals the plain pair, so none has to be made for a search.
+        self._virtual: Mapping[Any, Activation] = self._activations.active
+        self._plain: dict[tuple[str, str], Cell] = {}
+
+    def find(self, name: tuple[str, str]) -> ActorRef[Any] | None:
+        """Return the actor of a type and a key, for one message; None if it must be started."""
+        cell = self._plain.get(name)
+        if cell is not None:
+            return cell.ref
+        activation = self._virtual.get(name)
+        return None if activation is None else activation.cell.ref
+
+    def start_virtual(
+        self, name: tuple[str, str], factory: Callable[[], Actor[Any]], props: Props
+    ) -> ActorRef[Any]:
+        """Start a virtual actor. If it stops while messages wait, another one gets them.
+
+        Raises:
+            ActorStopped: If the system shuts down.
+        """
+        kind = cast("type[Actor[Any]]", factory)  # a factory serves in place of a class
+        return Activation(self._activations, VirtualId(*name), kind, props).running().ref
+
+    def start_plain(
+        self,
+        name: tuple[str, str],
+        factory: Callable[[], Actor[Any]],
+        variable: ContextVar[T],
+        value: T,
+    ) -> ActorRef[Any]:
+        """Start an actor without options and `on_started`, which lasts as long as the system.
+
+        It is quicker than a virtual one. In its handlers, *variable* has the *value*.
+
+        Raises:
+            ActorStopped: If the system shuts down.
+        """
+        path = VirtualId(*name).path.removeprefix("/")
+        cell = self._activations.context.copy().run(create, self._system, None, factory, path)
+        cell.variables.run(variable.set, value)
+        self._plain[name] = cell
+        return cell.ref
+
+    @property
+    def waiting(self) -> int:
+        """The number of messages in mailboxes, whose handlers have not begun."""
+        queues = [activation.cell.queue for activation in self._virtual.values()]
+        for_virtual = sum(queue.waiting for queue in queues if queue is not None)
+        for_plain = sum(len(cell.mailbox or ()) for cell in self._plain.values())
+        return for_virtual + for_plain
