@@ -27,7 +27,7 @@ What was rejected:
 - Publishing at once what an event yields: an event that comes again would publish it twice.
 - Lists that mix partitions: nothing tells which change belongs to which event, so a crash between
   two acknowledgements would lose changes, or repeat them.
-- Building on the runtime's `Membership`, which also counts the messages of batches. It reads one
+- Building on the runtime's `GroupSource`, which also counts the messages of batches. It reads one
   topic, never goes back, and acknowledges at once and without outputs. Nearly each of its methods
   would need a hook that only this class uses.
 """

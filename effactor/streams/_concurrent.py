@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor.programs._fork_and_join import Fiber
 
 
-class _Progress(NamedTuple):
+class _ReadPosition(NamedTuple):
     """What `Running.taken` and `Running.event` returned at one moment."""
 
     acknowledge: Acknowledge
@@ -56,7 +56,7 @@ class Forks:
         self.wake: Callable[[], None] | None = None
         # A pull in the background may already have taken items that the consumer has not seen. So
         # until its result is read, the progress from before the pull counts.
-        self._before_pull: dict[Hashable, _Progress] = {}
+        self._before_pull: dict[Hashable, _ReadPosition] = {}
 
     def start(self, key: Hashable, source: Program[Any, Any, Any]) -> Program[None, Any, Any]:
         """Start a program."""
@@ -64,7 +64,7 @@ class Forks:
 
     def pull(self, key: Hashable, run: Running) -> Program[None, Any, Any]:
         """Pull a source."""
-        self._before_pull[key] = _Progress(run.taken(), run.event())
+        self._before_pull[key] = _ReadPosition(run.taken(), run.event())
         return StartFork(self, key, run.pull, pulls=True)
 
     def taken(self, key: Hashable, run: Running) -> Acknowledge:
@@ -247,7 +247,7 @@ class _ConcurrentTraversal:
         self._numbers = count()
         # By number, the items whose results are not yet returned. Each has the function that
         # acknowledges the items before it, and its event.
-        self._pending: dict[int, _Progress] = {}
+        self._pending: dict[int, _ReadPosition] = {}
         self._results: dict[int, object] = {}  # those that wait for an earlier one
         self._last_event = source.event()
 
@@ -265,7 +265,7 @@ class _ConcurrentTraversal:
                 if item is not _NO_ITEM:
                     self._is_chunk_unused = False
                     number = next(self._numbers)
-                    self._pending[number] = _Progress(acknowledge_earlier, self._source.event())
+                    self._pending[number] = _ReadPosition(acknowledge_earlier, self._source.event())
                     yield from forks.start(number, self._step.program_for(item))
                 elif self._has_source_ended:
                     break

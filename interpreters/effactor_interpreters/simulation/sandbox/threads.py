@@ -208,7 +208,7 @@ _blocked_at: Final = set[object]()
 """Lines at which a function has blocked. A failing run is repeated, and need not wait as long."""
 
 
-class Threads:
+class SimulatedThreads:
     """The calls of one run.
 
     Attributes:
