@@ -93,6 +93,6 @@ class Asker:
         return min(limits, default=None)
 
     def deadlock(self, cell: Cell, about: object) -> Deadlock | None:
-        """Return why a reply about a message or a `WaitReason` would never come, if that is certain."""
+        """Return why a reply about a message or a `WaitReason` can never come, or None."""
         blocked = self.blocked
         return None if blocked is None else deadlocks.find_cycle(blocked, cell, about)
