@@ -178,35 +178,39 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
     """Handle up to `BATCH` items of *inbox*, a deque or the like, one after another."""
     clock = cell.system.time_slice.clock
     deadline = clock() + BATCH_SECONDS
-    reply: Reply | None = None
+    reply: Reply | None
     item: Any
+    kind: type[Any]
+    failure: BaseException | None = None
     answer: Any
     for _ in range(BATCH):
-        # Unlike `batch_steps`, this reads the clock only after asks: it would be a tenth of a tell.
-        if not inbox or (reply is not None and clock() >= deadline):
+        if not inbox:
             return
         item = inbox.popleft()
         reply = None
-        if type(item) in _WRAPPERS:
+        kind = type(item)
+        if kind in _WRAPPERS:
             item, reply = unpack_item(item)
             if reply is not None and reply.done() and not isinstance(item, SystemMessage):
                 continue  # its sender has stopped waiting before the handler began
+            kind = type(item)
         message = item  # what errors and supervision are told of
         try:
-            if type(item) is MessageEnvelope:
+            if kind is MessageEnvelope:
                 message = item.message
                 answer = yield from receive(item, cell)
-            elif handler := cell.behavior.every.get(type(item)):
+            elif handler := cell.behavior.every.get(kind):
                 answer = handler(cell.actor, item)
                 if type(answer) is COROUTINE:
                     answer = yield from answer
-                if type(answer) in PLAIN and reply is None:
-                    continue  # the usual end of a tell
-                if type(answer) not in PLAIN and isinstance(answer, WORK):
+                if type(answer) in PLAIN:
+                    if reply is None:
+                        continue  # the usual end of a tell
+                elif isinstance(answer, WORK):
                     answer = yield from cell.finish(answer, item, time_limit_of(reply))
             elif isinstance(item, SystemMessage):
                 message = item.about
-                answer = yield from cell.system.wiring.reactions[type(item)](cell, item)
+                answer = yield from cell.system.wiring.reactions[kind](cell, item)
             else:
                 _find_handler(cell, inbox, item, reply)
                 continue
@@ -223,11 +227,14 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             failure = as_raised(cell, message, error)
         else:
             conclude(cell, item, reply, answer)
-            continue
-        # This is outside of the `except`, so that the failure is not the context of the exceptions
-        # that supervision raises.
-        yield from _failed(cell, message, reply, failure)
-        del failure  # breaks the cycle of exception, traceback and frame
+        if failure is not None:
+            # This is outside of the `except`, so that the failure is not the context of the
+            # exceptions that supervision raises.
+            yield from _failed(cell, message, reply, failure)
+            failure = None  # which also breaks the cycle of exception, traceback and frame
+        # Unlike `batch_steps`, this reads the clock only after asks: it would be a tenth of a tell.
+        if reply is not None and clock() >= deadline:
+            return
 
 
 def _find_handler(cell: Cell, inbox: Any, message: object, reply: Reply | None) -> None:

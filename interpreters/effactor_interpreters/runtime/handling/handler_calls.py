@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from effactor.actors._behavior import NoGuardHolds
@@ -14,8 +15,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 
-def call_handler(cell: Cell, envelope: MessageEnvelope, message: object) -> Any:
+def call_handler(
+    cell: Cell, envelope: MessageEnvelope, message: object, *, is_timed: bool = False
+) -> Any:
     """Call the handler for a message, or for what middleware has made of it.
+
+    *is_timed* says that a `StepTimer` makes this call.
 
     Returns:
         The reply, a coroutine, or other `WORK`.
@@ -23,14 +28,10 @@ def call_handler(cell: Cell, envelope: MessageEnvelope, message: object) -> Any:
     Raises:
         Unhandled: If no handler takes the message.
     """
-    if cell.system.slow is None:
-        return _call(cell, envelope, message)
-    timer = StepTimer(cell, type(message))
-    answer = timer.run(_call, cell, envelope, message)
-    return timer.awaiting(answer) if type(answer) is COROUTINE else answer
-
-
-def _call(cell: Cell, envelope: MessageEnvelope, message: object) -> Any:
+    if cell.system.slow is not None and not is_timed:
+        timer = StepTimer(cell, type(message))
+        answer = timer.run(partial(call_handler, is_timed=True), cell, envelope, message)
+        return timer.awaiting(answer) if type(answer) is COROUTINE else answer
     behavior = cell.behavior
     kind = type(message)
     handler = behavior.every.get(kind)

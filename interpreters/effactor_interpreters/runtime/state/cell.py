@@ -77,7 +77,7 @@ _SPARE_MAILBOXES: Final = 64
 """How many empty deques a system keeps, so that a message to an idle actor need not make one."""
 
 
-class Cell(FiberOwner, TurnTaker):
+class Cell(FiberOwner, TurnTaker["System"]):
     """One actor: its instance, its mailbox, its state and its parent."""
 
     __slots__ = (
@@ -101,7 +101,7 @@ class Cell(FiberOwner, TurnTaker):
 
     def __init__(self, system: System, parent: Cell | None, variables: Context) -> None:
         """Begin without an actor: a subclass sets `ref`, and calls `adopt`."""
-        TurnTaker.__init__(self, variables)
+        super().__init__(variables)
         self.system: System = system
         self.parent: Cell | None = parent
         # None while no message waits, because even an empty deque is large.
@@ -350,6 +350,7 @@ class Cell(FiberOwner, TurnTaker):
 
     # ------------------------------------------------------------ as an asyncio task
 
+    @override
     def get_name(self) -> str:
         """Return the actor's path."""
         return self.ref.path

@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Generic, Protocol
 
 from typing_extensions import TypeVar
 
@@ -33,7 +33,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, Future
-    from collections.abc import Callable, Generator, Sized
+    from collections.abc import Callable, Generator
     from contextvars import Context
 
     from effactor_interpreters.runtime.turns.time_slice import TimeSlice
@@ -181,7 +181,7 @@ class RunQueue(Protocol):
         """Return the seconds of a clock that only moves forward."""
         ...
 
-    def make_ready(self, item: TurnTaker) -> None:
+    def make_ready(self, item: TurnTaker[Any]) -> None:
         """Call the item's `run_turn` soon."""
 
     def new_driver(self) -> Driver:
@@ -192,7 +192,10 @@ class RunQueue(Protocol):
         """Keep an idle driver for later."""
 
 
-class TurnTaker:
+S = TypeVar("S", bound=RunQueue)
+
+
+class TurnTaker(Generic[S]):
     """The state of a cell. It is also the asyncio task of the cell's handlers.
 
     `asyncio.timeout` and `TaskGroup` use the public methods of a task; anyio reads the private
@@ -210,39 +213,33 @@ class TurnTaker:
 
     # ------------------------------------------------------------ what a cell adds
 
-    if TYPE_CHECKING:
+    system: S  # who gives it turns
+    mailbox: Any  # what waits for it; None is nothing
 
-        @property
-        def system(self) -> RunQueue:
-            """Who gives it turns."""
-            ...
+    @property
+    def killed(self) -> str | None:
+        """Why its handler was canceled for good, or None."""
+        raise NotImplementedError
 
-        @property
-        def mailbox(self) -> Sized | None:
-            """What waits for it; None is nothing."""
-            ...
+    def get_name(self) -> str:
+        """Return its name as a task."""
+        raise NotImplementedError
 
-        @property
-        def full_path(self) -> str:
-            """Its name, for errors."""
-            ...
+    def handle_mailbox(self) -> None:
+        """Take a turn for what waits in the mailbox."""
+        raise NotImplementedError
 
-        @property
-        def killed(self) -> str | None:
-            """Why its handler was canceled for good, or None."""
-            ...
+    def check_mailbox(self) -> None:
+        """Ask for another turn if something waits."""
+        raise NotImplementedError
 
-        def handle_mailbox(self) -> None:
-            """Take a turn for what waits in the mailbox."""
+    def outlives_cancel(self) -> None:
+        """Learn that the handler waits although it has just been canceled."""
+        raise NotImplementedError
 
-        def check_mailbox(self) -> None:
-            """Ask for another turn if something waits."""
-
-        def outlives_cancel(self) -> None:
-            """Learn that the handler waits although it has just been canceled."""
-
-        def crashed(self, error: BaseException) -> None:
-            """Stop at once: KeyboardInterrupt and its like are for the whole process."""
+    def crashed(self, error: BaseException) -> None:
+        """Stop at once: KeyboardInterrupt and its like are for the whole process."""
+        raise NotImplementedError
 
     # ------------------------------------------------------------ begin and end
 
@@ -355,7 +352,7 @@ class TurnTaker:
         if hasattr(waited, "_asyncio_future_blocking"):
             return RuntimeError(f"yield was used instead of yield from with {quoted(waited)}")
         return RuntimeError(
-            f"a handler of {self.full_path} awaited {quoted(waited)}, which is not a future"
+            f"a handler of {self.get_name()} awaited {quoted(waited)}, which is not a future"
         )
 
     def resume(self) -> None:
