@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from benchmarks.actors import Awaited, AwaitedState, Get, classic_direct
+from benchmarks.actors import Awaited, AwaitedState, Get, Pause, classic_direct
 from benchmarks.asks import gathered, one_by_one
 from benchmarks.classic import ClassicActor, Direct, stop_all
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
@@ -54,54 +54,66 @@ async def rows(effort: Effort) -> list[Row]:
         return [*await at_once(effort, system), *await sagas(effort, system)]
 
 
-async def askers(system: ActorSystem) -> dict[str, tuple[Any, Any, ClassicActor]]:
-    """Start the actors; return for each feature our ask, the classic ask, and the classic actor."""
-    get = AwaitedState().get
-    kinds: dict[str, tuple[ActorRef[Any], ClassicActor]] = {
-        "plain": (await system.spawn(Awaited), classic_direct()),
-        "mailbox of 1,000": (
-            await system.spawn(Awaited, mailbox=MemoryMailbox(1000)),
-            Bounded(get, 1000),
-        ),
-        "mailbox of 100": (
-            await system.spawn(Awaited, mailbox=MemoryMailbox(100)),
-            Bounded(get, 100),
-        ),
-        "one middleware": (await system.spawn(Awaited, middlewares=[Layer()]), layered()),
-        "pool of 4": (await system.spawn(pool(Awaited, 4)), Pooled(get)),
+class Askers(NamedTuple):
+    """Two actors with the same feature."""
+
+    ours: Callable[[Any], Awaitable[Any]]
+    theirs: Callable[[Any], Awaitable[Any]]
+    classic: ClassicActor
+    target: float  # how many times as long ours may take
+    message: object = Get(1)
+
+
+async def askers(system: ActorSystem) -> dict[str, Askers]:
+    """Start the actors of each feature."""
+    state = AwaitedState()
+
+    async def pair(
+        classic: ClassicActor, target: float, actor: Any = Awaited, **how: Any
+    ) -> Askers:
+        ref = await system.spawn(actor, **how)
+        return Askers(ref.ask, classic.ask, classic, target)
+
+    timed = Timed(state.get)
+    with_timeouts = Askers(
+        partial((await system.spawn(Awaited)).ask, timeout=TIMEOUT),
+        partial(timed.ask_within, timeout=TIMEOUT),
+        timed,
+        0.7,
+    )
+    return {
+        "plain": await pair(classic_direct(), 0.85),
+        "timeouts": with_timeouts,
+        "mailbox of 1,000": await pair(Bounded(state.get, 1000), 1.15, mailbox=MemoryMailbox(1000)),
+        "mailbox of 100": await pair(Bounded(state.get, 100), 1.15, mailbox=MemoryMailbox(100)),
+        "one middleware": await pair(layered(), 1.15, middlewares=[Layer()]),
+        "pool of 4": await pair(Pooled(state.get), 1.15, pool(Awaited, 4)),
+        "the handler waits": (await pair(Direct(state.pause), 1.3))._replace(message=Pause(1)),
     }
-    made: dict[str, tuple[Any, Any, ClassicActor]] = {
-        kind: (ref.ask, other.ask, other) for kind, (ref, other) in kinds.items()
-    }
-    ref = await system.spawn(Awaited)
-    timed = Timed(get)
-    ours = partial(ref.ask, timeout=TIMEOUT)
-    theirs = partial(timed.ask_within, timeout=TIMEOUT)
-    return made | {"timeouts": (ours, theirs, timed)}
 
 
 async def at_once(effort: Effort, system: ActorSystem) -> list[Row]:
     rounds = effort.times(10)
-    message = Get(1)
 
-    async def again_and_again(ask: Callable[[Any], Awaitable[Any]]) -> None:
+    async def once(ask: Callable[[Any], Awaitable[Any]], message: object) -> None:
+        await gathered(ask, message, rounds)
+
+    async def again_and_again(ask: Callable[[Any], Awaitable[Any]], message: object) -> None:
         await asyncio.gather(*[one_by_one(ask, message, rounds) for _ in range(ASKERS)])
 
-    loads: dict[str, Callable[[Any], Any]] = {
-        "1,000 tasks ask once": lambda ask: gathered(ask, message, rounds),
-        f"1,000 tasks ask {rounds} times": again_and_again,
-    }
+    loads = {"1,000 tasks ask once": once, f"1,000 tasks ask {rounds} times": again_and_again}
     actors = await askers(system)
     made: list[Row] = []
     for what, load in loads.items():
-        for kind, (ours, theirs, _) in actors.items():
+        for feature, pair in actors.items():
             measured = await compare(
                 effort,
-                Case("ours", rounds * ASKERS, partial(load, ours)),
-                Case("classic", rounds * ASKERS, partial(load, theirs)),
+                Case("ours", rounds * ASKERS, partial(load, pair.ours, pair.message)),
+                Case("classic", rounds * ASKERS, partial(load, pair.theirs, pair.message)),
             )
-            made.append(overhead(TOPIC, f"{what}, {kind}", measured, "ours", "classic", 1))
-    await stop_all(other for _, _, other in actors.values())
+            row = f"{what}, {feature}"
+            made.append(overhead(TOPIC, row, measured, "ours", "classic", pair.target))
+    await stop_all(pair.classic for pair in actors.values())
     return made
 
 

@@ -1,0 +1,22 @@
+"""The page on the architecture names the runtime as it is."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import effactor_interpreters
+
+PACKAGE = Path(effactor_interpreters.__file__).parent
+PAGE = (Path(__file__).parents[2] / "docs/concepts/architecture.md").read_text("utf-8")
+
+
+def test_each_module_that_it_names_exists() -> None:
+    paths = re.findall(r"`([\w/]+\.py)`", PAGE)
+    assert paths
+    assert [path for path in paths if not (PACKAGE / path).is_file()] == []
+
+
+def test_it_names_each_folder_of_the_runtime() -> None:
+    folders = [file.parent.name for file in (PACKAGE / "runtime").glob("*/__init__.py")]
+    assert [folder for folder in folders if f"`{folder}`" not in PAGE] == []
