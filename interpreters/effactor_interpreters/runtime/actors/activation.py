@@ -29,6 +29,7 @@ from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
+from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
 from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED, Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised
@@ -311,7 +312,7 @@ def forward(cell: Any, envelope: MessageEnvelope) -> None:
     if envelope.full is None or queue is None:
         settle(reply)
     elif envelope.full is Full.WAIT:
-        queue.blocked.append((envelope, reply or _TOLD))
+        queue.blocked.append(BlockedSender(envelope, reply or _TOLD))
     elif reply is not None:
         reply.set_exception(queue.full_error(envelope))
     else:

@@ -1,14 +1,14 @@
 """Dispatchers: pools of threads for `def` handlers that would block the event loop, and hosts.
 
 An actor still handles one message at a time: its cell waits until the thread has ended. It
-waits also when the handler is cancelled, because a thread cannot be. In a simulated world
+waits also when the handler is canceled, because a thread cannot be. In a simulated world
 such a handler is one step on the loop's own thread.
 """
 
 from __future__ import annotations
 
 import itertools
-from asyncio import CancelledError, wait
+from asyncio import AbstractEventLoop, CancelledError, wait
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -25,7 +25,7 @@ from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor_interpreters.hosts.engine_interface import Hosts
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
@@ -65,23 +65,24 @@ class Dispatcher:
         """Keep the pool, or how many threads one may have; None leaves that to Python."""
         self.name: str = name  # as `spawn(dispatcher=...)` calls it
         self._pool = pool
-        self._own: Executor | None = None
+        self._own_executor: Executor | None = None
 
     def executor(self) -> Executor:
         """Return the pool, started when it is first needed."""
         if isinstance(self._pool, Executor):
             return self._pool
-        self._own = self._own or ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
-        return self._own
+        if self._own_executor is None:
+            self._own_executor = ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
+        return self._own_executor
 
     def end(self) -> None:
         """Let the threads end, if the pool is the system's own."""
-        if self._own is not None:
-            self._own.shutdown(wait=False, cancel_futures=True)
-            self._own = None
+        if self._own_executor is not None:
+            self._own_executor.shutdown(wait=False, cancel_futures=True)
+            self._own_executor = None
 
     async def run(
-        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
+        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: object
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
         variables = copy_context()  # the handler's own may be entered on the loop meanwhile
@@ -110,8 +111,8 @@ class Dispatcher:
 
     @coroutine
     def _wait(self, cell: Cell, running: Future[Any]) -> Steps[None]:
-        """Wait for a thread, also while the handler is cancelled, if there is time."""
-        cancelled: CancelledError | None = None
+        """Wait for a thread, also while the handler is canceled, if there is time."""
+        cancellation: CancelledError | None = None
         loop = cell.system.loop
         while not running.done():
             waiting = loop.create_future()
@@ -119,14 +120,14 @@ class Dispatcher:
             try:
                 yield from waiting
             except CancelledError as error:
-                cancelled = error
+                cancellation = error
                 if running.cancel() or cell.system.out_of_time:
                     break  # it has not started, or the time limit of the shutdown is over
-        if cancelled is not None:
-            raise cancelled
+        if cancellation is not None:
+            raise cancellation
 
 
-def _wake(loop: Any, waiting: Any, _running: Future[Any]) -> None:
+def _wake(loop: AbstractEventLoop, waiting: Reply, _running: Future[Any]) -> None:
     with suppress(RuntimeError):  # the loop is closed, so no task waits any more
         loop.call_soon_threadsafe(settle, waiting)
 
@@ -146,13 +147,15 @@ class Dispatchers(Part):
             TypeError: If they are no mapping from names, or one is neither a number of threads
                 nor an executor nor hosts.
         """
-        self._found: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
+        self._thread_pools: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
         self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
         self.placements: dict[str, Placement] = {}  # of the hosts that are in use
         self.numbers: Iterator[int] = itertools.count(1)  # of the hosts that start
         self._is_on_host = False
-        if pools is None:
-            return
+        if pools is not None:
+            self._add_pools(pools)
+
+    def _add_pools(self, pools: Mapping[str, int | Executor | Hosts]) -> None:
         must = "ActorSystem: dispatchers must map names to numbers of threads, executors or hosts"
         if not isinstance(pools, Mapping):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(f'{must}, such as {{"io": 4}}, got {quoted(pools)}')
@@ -169,18 +172,24 @@ class Dispatchers(Part):
                 raise TypeError(f"{must}, got {quoted(pool)} for {quoted(name)}")
             if isinstance(pool, int):
                 count("ActorSystem", f"dispatchers[{quoted(name)}]", pool)
-            self._found[name] = Dispatcher(name, pool)
+            self._thread_pools[name] = Dispatcher(name, pool)
 
     def run_here(self, hosts: list[str]) -> None:
         """Learn that this is a host: actors for *hosts* run on its loop, the others in threads."""
-        self.hosts, self._is_on_host = dict.fromkeys(hosts), True
+        self.hosts = dict.fromkeys(hosts)
+        self._is_on_host = True
 
-    def placed(self, system: System, factory: Any, how: Props, check: Any) -> Any:
-        """Return the factory of a stand-in, if the actor belongs on a host; else None."""
+    def placed(
+        self, system: System, factory: Callable[[], Any], props: Props, check: object
+    ) -> Callable[[], Any] | None:
+        """Return the factory of a proxy, if the actor belongs on a host; else None."""
         kind = factory.func if isinstance(factory, partial) else factory
-        name = how.over(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
-        is_here = self._is_on_host or type(kind) is Pool or hasattr(kind, "__effactor_placed__")
-        if name not in self.hosts or is_here:
+        name = props.over(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
+        if name not in self.hosts:
+            return None
+        is_proxy = hasattr(kind, "__effactor_placed__")
+        # Of a pool, only the workers go to hosts.
+        if self._is_on_host or is_proxy or type(kind) is Pool:
             return None
         if name not in self.placements:
             from effactor_interpreters.hosts import placed_actors, processes
@@ -201,27 +210,28 @@ class Dispatchers(Part):
                 f"spawn: {kind} has dispatcher={quoted(name)}, but a function has created it at "
                 f"home; write spawn(partial({kind}, ...)), or give the dispatcher to spawn"
             )
-        found = self._found.get(THREAD if self._is_on_host else name)
-        if found is None:
-            known = ", ".join(repr(each) for each in (*self._found, *self.hosts))
+        dispatcher = self._thread_pools.get(THREAD if self._is_on_host else name)
+        if dispatcher is None:
+            names = ", ".join(map(repr, [*self._thread_pools, *self.hosts]))
             raise ValueError(
-                f"spawn: dispatcher must be one of {known}, got {quoted(name)}; name others in "
+                f"spawn: dispatcher must be one of {names}, got {quoted(name)}; name others in "
                 f"ActorSystem(dispatchers={{{quoted(name)}: 4}})"
             )
         behavior = cell.behavior
-        catches = behavior.catch_all is not None and not behavior.catch_all_is_coroutine
-        if not (behavior.plain or catches or getattr(cell.actor, "__effactor_may_block__", False)):
+        has_def_catch_all = behavior.catch_all is not None and not behavior.catch_all_is_coroutine
+        may_block = getattr(cell.actor, "__effactor_may_block__", False)  # as an agent may
+        if not (behavior.plain or has_def_catch_all or may_block):
             raise TypeError(
                 f"spawn: dispatcher={quoted(name)} runs `def` handlers in threads, but {kind} has "
                 "only `async def` handlers, which run on the event loop; write blocking handlers "
                 "as `def`, or leave out dispatcher"
             )
-        return found
+        return dispatcher
 
     @override
     def closed(self) -> None:
         """Let all threads end, and kill all hosts."""
-        for dispatcher in self._found.values():
+        for dispatcher in self._thread_pools.values():
             dispatcher.end()
         for placement in self.placements.values():
             placement.end()
@@ -229,5 +239,6 @@ class Dispatchers(Part):
     @override
     async def finish(self) -> None:
         """Wait until the links to the hosts have ended."""
-        if tasks := [link.task for each in self.placements.values() for link in each.links]:
+        tasks = [link.task for placement in self.placements.values() for link in placement.links]
+        if tasks:
             await wait(tasks)

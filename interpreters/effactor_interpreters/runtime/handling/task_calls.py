@@ -34,37 +34,41 @@ class TaskCall:
     _fiber: Fiber
     _operation: Operation[Any, Any]
     task: asyncio.Future[Any]
-    withdrawn: bool = False
-    _patience: Timer | None = None
+    _is_canceled: bool = False
+    _grace_timer: Timer | None = None
 
     def cancel_wait(self) -> bool:
-        """Cancel the task; the fiber goes on when it has ended, or shows that it will not."""
-        if not self.withdrawn:
-            self.withdrawn = True
+        """Cancel the task. The fiber resumes when the task has ended, or after the grace period."""
+        if not self._is_canceled:
+            self._is_canceled = True
             what = f"time limit of a cancelled {self.describe()}"
-            self._patience = self._fiber.owner.call_later(GRACE_PERIOD, self._give_up, what)
+            owner = self._fiber.owner
+            self._grace_timer = owner.call_later(GRACE_PERIOD, self._leave_task_behind, what)
             self.task.cancel()
         return False
 
     def ended(self, task: asyncio.Future[Any]) -> None:
-        """Let the fiber go on as the task has ended."""
+        """Resume the fiber with the outcome of the task."""
         fiber = self._fiber
-        if self._patience is not None:
-            self._patience.cancel()
+        if self._grace_timer is not None:
+            self._grace_timer.cancel()
         if fiber.pending is not self:
+            return  # it has continued without the task
+        if task.cancelled():
+            if self._is_canceled:
+                fiber.resume_as(Interrupted())
+            else:  # somebody else has canceled it
+                fiber.resume_died(CancelledError())
             return
-        if task.cancelled() and self.withdrawn:
-            fiber.resume_as(Interrupted())
-        elif task.cancelled():
-            fiber.resume_died(CancelledError())
-        elif isinstance(error := task.exception(), OperationFailed):
+        error = task.exception()
+        if isinstance(error, OperationFailed):
             fiber.resume_failed(error.error)
         elif error is not None:
             fiber.resume_died(error)
         else:
             fiber.resume(task.result())
 
-    def _give_up(self) -> None:
+    def _leave_task_behind(self) -> None:
         text = "%s of %s still runs %g s after it was cancelled; the program continues without it"
         _LOG.error(text, self.describe(), self._fiber.owner.full_path, GRACE_PERIOD)
         self.task.cancel()
@@ -80,14 +84,14 @@ def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[
     if isfuture(awaitable):  # which needs no task
         task: asyncio.Future[Any] = awaitable
     else:
-        # `create_task` wants a coroutine; any awaitable will do for us. A coroutine itself
-        # would be left unawaited by one that is cancelled before it begins.
+        # `create_task` accepts only coroutines, so other awaitables are wrapped. A coroutine is
+        # not: if the wrapper were canceled before its start, it would never be awaited.
         work = awaitable if iscoroutine(awaitable) else _await(awaitable)
         task = fiber.owner.system.loop.create_task(work)
-    calling = TaskCall(fiber, operation, task)
-    task.add_done_callback(calling.ended)
-    return fiber.wait(calling)
+    call = TaskCall(fiber, operation, task)
+    task.add_done_callback(call.ended)
+    return fiber.wait(call)
 
 
-async def _await(awaitable: Awaitable[Any]) -> Any:
+async def _await(awaitable: Awaitable[object]) -> object:
     return await awaitable

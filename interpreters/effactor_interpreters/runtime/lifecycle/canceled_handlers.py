@@ -1,8 +1,8 @@
 """End a handler that ignores its cancellation.
 
-A handler may clean up when it is cancelled, and wait while it does. One that swallows
-its CancelledError looks the same from outside, so it gets some time; after that its
-coroutine is closed where it waits, and may wait no more.
+A handler may clean up when it is canceled, and wait while it does. One that swallows its
+CancelledError looks the same from outside, so both get a grace period. After that the coroutine is
+closed where it waits, and may wait no more.
 """
 
 from __future__ import annotations
@@ -24,19 +24,24 @@ if TYPE_CHECKING:
 
 
 GRACE_PERIOD: Final = 10.0
-"""Seconds that a handler may go on after it was cancelled for good."""
+"""Seconds that a handler may continue after it was canceled for good."""
+
+_LEFT_BEHIND: Final = "did not stop within the time limit of the shutdown"
 
 
 def start_grace_period(cell: Cell) -> None:
-    """Learn that a handler waits although it has just been cancelled."""
+    """Set a time limit for a handler that waits although it has just been canceled."""
     driver = cell.driver
-    # Without a reason it was cancelled by something of its own, such as `asyncio.timeout`.
-    if driver is not None and driver.grace is None and _why(cell) is not None:
-        what = f"time limit of a cancelled handler of {cell.ref.path}"
-        driver.grace = cell.system.world.call_later(GRACE_PERIOD, lambda: _end(cell, driver), what)
+    if driver is None or driver.grace is not None:
+        return
+    if _why_it_must_end(cell) is None:
+        return  # it was canceled by something of its own, such as `asyncio.timeout`
+    what = f"time limit of a cancelled handler of {cell.ref.path}"
+    world = cell.system.world
+    driver.grace = world.call_later(GRACE_PERIOD, lambda: _end_grace_period(cell, driver), what)
 
 
-def _why(cell: Cell) -> str | None:
+def _why_it_must_end(cell: Cell) -> str | None:
     """Say why the handler that runs must end, or None."""
     if cell.killed is not None:
         return cell.killed
@@ -51,16 +56,16 @@ def _why(cell: Cell) -> str | None:
     return None
 
 
-def _end(cell: Cell, driver: Driver) -> None:
+def _end_grace_period(cell: Cell, driver: Driver) -> None:
     extras = cell.extras
     driver.grace = None
-    why = _why(cell)
+    why = _why_it_must_end(cell)
     if why is None or cell.driver is not driver:
         return
     text = "a handler of %s still runs%s %g s after it was cancelled (the actor %s); %s"
     if extras.thread is not None and not extras.thread.done():
-        waits = "a thread cannot be cancelled, so the actor waits for it"
-        cell.system.log.error(text, cell.full_path, " in a thread", GRACE_PERIOD, why, waits)
+        consequence = "a thread cannot be cancelled, so the actor waits for it"
+        cell.system.log.error(text, cell.full_path, " in a thread", GRACE_PERIOD, why, consequence)
         return
     cell.system.log.error(text, cell.full_path, "", GRACE_PERIOD, why, "the handler is closed")
     close_handler(cell, driver, why)
@@ -69,26 +74,23 @@ def _end(cell: Cell, driver: Driver) -> None:
         cell.end_turn()
 
 
-_REASON = "did not stop within the time limit of the shutdown"
-
-
 def leave_behind(cell: Cell) -> None:
     """Take an actor out of its system, and fail the ask that it handles.
 
     Its handler is closed where it waits: its `finally` runs, and may wait no more.
     """
-    killed = cell.killed or _REASON
+    killed = cell.killed or _LEFT_BEHIND
     driver = cell.cut_off()
     router = cell.own_router
     handlers = [] if router is None else router.cut_off()
-    close(cell, _REASON)
+    close(cell, _LEFT_BEHIND)
     cell.extras.killed = killed  # so that the ask gets an ActorStopped
     stopped(cell)
     if driver is not None:
         close_handler(cell, driver, killed)
-    for routee, its in handlers:
+    for routee, routee_driver in handlers:
         routee.extras.killed = killed
-        close_handler(routee, its, killed)
+        close_handler(routee, routee_driver, killed)
 
 
 def close_handler(cell: Cell, driver: Driver, why: str) -> None:
@@ -96,8 +98,8 @@ def close_handler(cell: Cell, driver: Driver, why: str) -> None:
     waiting = driver.waiting
     if isinstance(waiting, ProgramWait):
         waiting.fiber.abandon()
-    with suppress(Exception):  # it may raise anything, or insist on waiting
+    with suppress(Exception):  # it may raise anything, or try to wait again
         driver.close_handler()
     if type(waiting) is Wait:
-        waiting.cancel()  # its ask is withdrawn, and the ask's timer is gone
+        waiting.cancel()  # cancels the ask that it waits for, and that ask's timer
     handler_ended(cell, driver.message, driver.reply, why)

@@ -6,15 +6,16 @@ children are gone too.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from effactor_interpreters.runtime.lifecycle import stopping
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.turns.turn import Driver
 
 
-def crash(cell: Cell) -> list[Any]:
+def crash(cell: Cell) -> list[Driver]:
     """End a cell as a power cut would: no `finally` runs, no hook, no reply of its own.
 
     Its children crash with it.
@@ -23,41 +24,46 @@ def crash(cell: Cell) -> list[Any]:
         The drivers that were cut off. The caller keeps them until the world ends, and then closes
         them.
     """
-    parked: list[Any] = []
+    drivers: list[Driver] = []
     for child in list(cell.children.values()):
-        parked += crash(child)
-    if (driver := cell.cut_off()) is not None:
-        parked.append(driver)
+        drivers += crash(child)
+    driver = cell.cut_off()
+    if driver is not None:
+        drivers.append(driver)
     if cell.own_router is not None:
-        parked += [driver for _member, driver in cell.own_router.cut_off()]
+        drivers += [driver for _routee, driver in cell.own_router.cut_off()]
     stopping.end_back_off(cell)  # there is no driver to wake, but this removes the timer
     stopping.close(cell, "crashed")
     stopping.stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
-    return parked
+    return drivers
 
 
 class EndObservers:
-    """Those who wait for an actor's end, taken from it; they wait on if it is started again."""
+    """The joiners and watchers of an actor, taken from it so that they do not notice its crash."""
 
     def __init__(self, cell: Cell) -> None:
         extras = cell.extras
-        self._joiners, extras.joiners = extras.joiners, {}
-        self._notices, extras.watchers = extras.watchers, {}
+        self._joiners = extras.joiners
+        self._notices = extras.watchers
+        extras.joiners = {}
+        extras.watchers = {}
 
     def give(self, cell: Cell) -> None:
         """Let them wait for *cell*."""
         if self._joiners:
             cell.extras.joiners = self._joiners
         for watcher, notice in self._notices.items():
-            cell.extras.watchers[watcher], notice.watched = notice, cell
+            cell.extras.watchers[watcher] = notice
+            notice.watched = cell
 
 
 def can_revive(cell: Cell) -> bool:
     """Tell whether an actor, which may have stopped, is one that may come back by itself.
 
     Parts of a pool or router and ephemeral children cannot come back. An actor cannot come back
-    either if the actor that would start it has stopped. A virtual one does with its next message.
+    either if the actor that would start it has stopped. A virtual actor needs no help: its next
+    message starts it.
     """
     if cell.front is not cell or cell.system.closing or cell.extras.ephemeral:
         return False

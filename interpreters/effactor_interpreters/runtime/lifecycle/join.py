@@ -1,4 +1,8 @@
-"""Join: waiting until an actor has stopped, as `ref.join` and `free_join` do."""
+"""Join: waiting until an actor has stopped, as `ref.join` and `free_join` do.
+
+A joiner is a reply object in `extras.joiners`, which `stopping.notify_of_end` settles. The join of
+two streams is in `effactor/streams/_join.py`.
+"""
 
 from __future__ import annotations
 
@@ -15,36 +19,41 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
 
 
-_MANY: Final = 8
-"""Joiners from which on it pays to look for those that have given up."""
+_MIN_JOINERS_TO_PRUNE: Final = 8
 
 
 def when_stopped(cell: Cell, reply: Reply) -> None:
     """Settle *reply* when the actor has stopped, or at once if it has."""
+    world = cell.system.world
     if cell.state == STOPPED:
-        cell.system.world.record_found_closed(cell)
+        world.record_found_closed(cell)
         reply.set_result(None)
-    else:
-        extras = cell.extras
-        if len(extras.joiners) >= max(_MANY, 2 * extras.joiners_kept):
-            # Those who gave up, as `wait_for` does, must not pile up. The search happens only when
-            # the number has doubled, so its cost for each join is constant.
-            extras.joiners = {each: None for each in extras.joiners if not each.done()}
-            extras.joiners_kept = len(extras.joiners)
-        extras.joiners[cell.system.world.route_reply(reply, cell, "end")] = None
+        return
+    extras = cell.extras
+    if len(extras.joiners) >= max(_MIN_JOINERS_TO_PRUNE, 2 * extras.joiners_kept):
+        # Joins that were canceled, as by `asyncio.wait_for`, must not pile up. The search happens
+        # only when the number has doubled, so its cost for each join is constant.
+        extras.joiners = {joiner: None for joiner in extras.joiners if not joiner.done()}
+        extras.joiners_kept = len(extras.joiners)
+    joiner = world.route_reply(reply, cell, "end")
+    extras.joiners[joiner] = None
 
 
 def call_when_stopped(
-    cell: Cell, function: Callable[[Any], object], done: Callable[[], bool] = lambda: False
+    cell: Cell, function: Callable[[None], object], done: Callable[[], bool] = lambda: False
 ) -> Callable[[], None]:
-    """Call *function* when a living actor has stopped, unless *done* says that it need not be."""
+    """Call *function* when a living actor has stopped, unless *done* says that it need not be.
+
+    Returns:
+        A function that cancels this.
+    """
     joiner = Callback(function, done)
     cell.extras.joiners[joiner] = None
 
-    def take_back() -> None:
+    def cancel() -> None:
         cell.extras.joiners.pop(joiner, None)  # it is gone if the actor has just ended
 
-    return take_back
+    return cancel
 
 
 def joins_itself(cell: Cell) -> Deadlock:

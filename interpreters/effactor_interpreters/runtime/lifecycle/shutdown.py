@@ -7,12 +7,12 @@ call of `shutdown`, the end of the last run, quiescence, the end of the last act
 
 Invariants:
 
-* The callers of `shutdown` only wait, so cancelling a call changes nothing. A further call can only
-  hurry: the most urgent mode and the earliest deadline count.
+* The callers of `shutdown` only wait, so canceling a call changes nothing. A further call can only
+  make it quicker: the most urgent mode and the earliest deadline count.
 * Durable runs are suspended first, while the system still works as before: their steps in flight
   need the actors to finish. The mode "now", or an earlier deadline, ends that wait.
-* From CLOSING on, nothing comes in from outside: see `gate.py`. Runs are interrupted first, so that
-  their finalisers can still use the actors.
+* From CLOSING on, nothing comes in from outside: see `ShutdownGate`. Runs are interrupted first, so
+  that their finalizers can still use the actors.
 * In each mode, actors stop in turn, the latest first, so that `on_stopped` can use earlier ones. An
   urgent mode first ends their work (`EndWork`). Virtual actors stop at the same time; the others
   only with `together`, or after the deadline.
@@ -21,11 +21,11 @@ Invariants:
 
 Rejected:
 
-* Doing the work in the coroutine of `shutdown`. It can be cancelled, and there may be several
+* Doing the work in the coroutine of `shutdown`. It can be canceled, and there may be several
   callers, or only a signal.
 * Sending each actor a graceful stop at once. One that has stopped would refuse the messages that
   others still send while they empty their mailboxes; hence DRAINING.
-* Counting the messages under way, to know when the system is at rest. Each message would pay for
+* Counting the messages under way, to know when the system is quiescent. Each message would pay for
   it, also while there is no shutdown.
 """
 
@@ -39,7 +39,7 @@ from enum import Enum
 from inspect import isawaitable
 from itertools import islice
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from effactor._arguments import seconds
 from effactor.actors._supervision import When, check_shutdown_mode
@@ -53,10 +53,10 @@ from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait
 from effactor_interpreters.runtime.state.system_messages import EndWork, StopRequest
 from effactor_interpreters.runtime.turns.current_task import current_tasks
-from effactor_interpreters.runtime.turns.turn import STOPPED
+from effactor_interpreters.runtime.turns.turn import STOPPED, Driver
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterator
+    from collections.abc import Awaitable, Callable, Iterator
 
     from effactor.actors._ref import HowToStop
     from effactor.actors._supervision import ShutdownMode
@@ -65,12 +65,13 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import Timer, World
 
 GRACE: Final = 1.0
-"""Seconds that what is killed has to end."""
+"""Seconds from the deadline, which cancels all handlers, until they are left behind."""
 
-_LOT: Final = 1000
+_STOPS_PER_TURN: Final = 1000
+"""How many stop requests are sent in one turn of the event loop."""
 
 _BY_URGENCY: Final = ("drain", "after_current", "now")
-_MANNERS: Final[dict[ShutdownMode, HowToStop]] = {
+_STOP_MODES: Final[dict[ShutdownMode, HowToStop]] = {
     "drain": "graceful",
     "after_current": "current",
     "now": "now",
@@ -96,17 +97,24 @@ class ShutdownPhase(Enum):
     """The actors are told to stop."""
 
     KILLING = "killing"
-    """The deadline is over: all that still runs is cancelled."""
+    """The deadline is over: all that still runs is canceled."""
 
     CLOSED = "closed"
     """Nothing is left; what did not even end then is left behind."""
 
 
-class _Request(NamedTuple):
+class _ShutdownCall(NamedTuple):
     """A call of `shutdown`, or a signal."""
 
     mode: ShutdownMode
     deadline: float  # on the loop's clock; infinite for none
+
+
+class _StopGroup(NamedTuple):
+    """Actors that stop at the same time."""
+
+    cells: list[Cell]
+    request: StopRequest
 
 
 def shutdown_of(system: System) -> Shutdown:
@@ -124,13 +132,13 @@ class Shutdown(Part):
         self._deadline: float | None = None
         self._timer: Timer | None = None
         self._by = f"the shutdown of /{system.name}"
-        self._groups: Iterator[tuple[list[Cell], StopRequest]] = iter(())
+        self._groups: Iterator[_StopGroup] = iter(())  # those that have yet to stop
         self._ended = asyncio.Event()
         self._begun = asyncio.Event()
         self._suspending: asyncio.Task[None] | None = None
-        self._requests: list[_Request] = []  # that wait for the end of SUSPENDING
+        self._waiting_calls: list[_ShutdownCall] = []  # until the end of SUSPENDING
 
-    # ------------------------------------------------------------ those who call
+    # ------------------------------------------------------------ callers
 
     async def run(
         self, mode: ShutdownMode | When, timeout: float | None, *, together: bool
@@ -141,48 +149,48 @@ class Shutdown(Part):
         system = self._system
         if system.loop is None:
             system.start_nothing_more()
-            self._over()
+            self._finish_closing()
         if self.phase is ShutdownPhase.CLOSED:
             return
         system.bind()
-        waiting = waits_inside(system)
-        if waiting is not None:
+        waiting_actor = _actor_that_waits_for_caller(system)
+        if waiting_actor is not None:
             raise RuntimeError(
-                f"shutdown waits for all handlers, so the handler of {waiting.full_path} cannot "
-                "wait for shutdown; call shutdown outside of actors, stop actors one by one, or "
-                "do not await it here"
+                f"shutdown waits for all handlers, so the handler of {waiting_actor.full_path} "
+                "cannot wait for shutdown; call shutdown outside of actors, stop actors one by "
+                "one, or do not await it here"
             )
         if isinstance(mode, When):
-            timeout = await self._until(mode, timeout)
+            timeout = await self._wait_for_condition(mode, timeout)
             mode = mode.then
         system.stops_together = system.stops_together or together
         self._begin(mode, timeout)
         await self._ended.wait()
 
     async def serve(self, timeout: float | None) -> None:
-        """Wait for the end; a signal begins it, and each further one hurries.
+        """Wait for the end; a signal begins it, and a second one makes it urgent.
 
         *timeout* counts from the first signal on.
         """
         seconds("serve", "timeout", timeout)
         system = self._system
         system.bind()
-        if waits_inside(system) is not None:
+        if _actor_that_waits_for_caller(system) is not None:
             raise RuntimeError(
                 "serve waits until all actors have stopped, so a handler cannot wait for serve; "
                 "call it outside of actors"
             )
 
-        def signalled(name: str) -> None:
+        def on_signal(name: str) -> None:
             urgent = self.phase is not ShutdownPhase.RUNNING
             how = "stops at once" if urgent else "shuts down; a second signal stops it at once"
             system.log.info("%s: the system %r %s", name, system.name, how)
             self._begin("now" if urgent else "drain", timeout)
 
-        with system.world.signals(system, signalled):
+        with system.world.signals(system, on_signal):
             await self._ended.wait()
 
-    async def _until(self, when: When, timeout: float | None) -> float | None:
+    async def _wait_for_condition(self, when: When, timeout: float | None) -> float | None:
         """Wait until a condition holds, the time is over, or another call has started the shutdown.
 
         Returns the seconds that are left.
@@ -190,36 +198,36 @@ class Shutdown(Part):
         loop = self._system.loop
         deadline = None if timeout is None else loop.time() + timeout
         while self.phase is ShutdownPhase.RUNNING:
-            holds: Any = when.condition()
+            holds: object = when.condition()
             if isawaitable(holds):
                 holds = await holds
             left = None if deadline is None else max(0.0, deadline - loop.time())
             if holds or left == 0:
                 return left
             with suppress(TimeoutError):
-                patience = when.poll if left is None else min(when.poll, left)
-                await asyncio.wait_for(self._begun.wait(), patience)
+                pause = when.poll if left is None else min(when.poll, left)
+                await asyncio.wait_for(self._begun.wait(), pause)
         return None if deadline is None else max(0.0, deadline - loop.time())
 
-    # ------------------------------------------------------------ the machine
+    # ------------------------------------------------------------ the phases
 
     def _begin(self, mode: ShutdownMode, timeout: float | None) -> None:
-        """Begin, or go on more urgently than so far; the earliest deadline counts."""
+        """Begin, or continue more urgently than so far; the earliest deadline counts."""
         if self.phase is ShutdownPhase.RUNNING and mode != "now":
             self._suspend_parts(timeout)
         if self.phase is not ShutdownPhase.SUSPENDING:
             self._shut_down(mode, timeout)
             return
         deadline = math.inf if timeout is None else self._system.loop.time() + timeout
-        self._requests.append(_Request(mode, deadline))
-        if mode == "now" or deadline < self._requests[0].deadline:
+        self._waiting_calls.append(_ShutdownCall(mode, deadline))
+        if mode == "now" or deadline < self._waiting_calls[0].deadline:
             self._end_suspending()
 
     def _suspend_parts(self, timeout: float | None) -> None:
         """Enter SUSPENDING if a part has work that must end first."""
         limit = math.inf if timeout is None else timeout / 2  # the actors need time, too
         offered = [part.suspend(limit) for part in self._system.parts]
-        work = [each for each in offered if each is not None]
+        work = [awaitable for awaitable in offered if awaitable is not None]
         if not work:
             return
         self.phase = ShutdownPhase.SUSPENDING
@@ -229,10 +237,11 @@ class Shutdown(Part):
         task.add_done_callback(self._end_suspending)
 
     def _end_suspending(self, _task: object = None) -> None:
-        requests, self._requests = self._requests, []
-        for mode, deadline in requests:
-            left = max(deadline - self._system.loop.time(), 0)
-            self._shut_down(mode, None if left == math.inf else left)
+        calls = self._waiting_calls
+        self._waiting_calls = []
+        for call in calls:
+            left = max(call.deadline - self._system.loop.time(), 0)
+            self._shut_down(call.mode, None if left == math.inf else left)
 
     def _shut_down(self, mode: ShutdownMode, timeout: float | None) -> None:
         if self.phase is ShutdownPhase.CLOSED:
@@ -241,11 +250,11 @@ class Shutdown(Part):
         if begins:
             self._close()
         if timeout is not None:
-            self._limit(timeout)
+            self._set_deadline(timeout)
         if _BY_URGENCY.index(mode) > _BY_URGENCY.index(self._mode):
             self._mode = mode
             if self.phase is not ShutdownPhase.KILLING:
-                self._stop(_MANNERS[mode])
+                self._stop(_STOP_MODES[mode])
         elif begins:
             self.advance()
 
@@ -255,9 +264,8 @@ class Shutdown(Part):
         system = self._system
         system.start_nothing_more()
         system.on_emptied = self.advance
-        system.world = cast(
-            "World", ShutdownGate(system)
-        )  # which does by name what it does not define
+        # The gate is a `World` by its `__getattr__`, which type checkers cannot know.
+        system.world = cast("World", ShutdownGate(system))
         system.time_slice.disable()  # no ask is handled without passing the gate
         for cell in list(system.cells.values()):
             end_back_off(cell)
@@ -267,78 +275,84 @@ class Shutdown(Part):
             part.closing()
         self._begun.set()
 
-    def _limit(self, timeout: float) -> None:
-        at = self._system.loop.time() + timeout
-        if self.phase is ShutdownPhase.KILLING or (
-            self._deadline is not None and self._deadline <= at
-        ):
+    def _set_deadline(self, timeout: float) -> None:
+        """Kill the actors after *timeout* seconds, unless an earlier deadline is set."""
+        deadline = self._system.loop.time() + timeout
+        has_earlier = self._deadline is not None and self._deadline <= deadline
+        if self.phase is ShutdownPhase.KILLING or has_earlier:
             return
-        self._deadline = at
+        self._deadline = deadline
         self._set_timer(timeout, self._kill, "deadline of shutdown")
 
-    def _set_timer(self, patience: float, callback: Any, what: str) -> None:
+    def _set_timer(self, delay: float, callback: Callable[[], None], what: str) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._system.world.call_later(patience, callback, what)
+        self._timer = self._system.world.call_later(delay, callback, what)
 
     def advance(self) -> None:
-        """Go on as far as is possible: no run is left, or no actor."""
+        """Enter the next phase, if the last run or the last actor has ended."""
         system = self._system
         if self.phase is ShutdownPhase.CLOSING and not system.runs:
             self.phase = ShutdownPhase.DRAINING
             system.timers.end(None)
-            system.world.when_quiet(system, self._at_rest)
+            system.world.when_quiet(system, self._on_quiescence)
         stops = self.phase in {ShutdownPhase.STOPPING, ShutdownPhase.KILLING}
         if stops and not system.runs and not system.cells:
-            self._over()
+            self._finish_closing()
 
-    def _at_rest(self) -> None:
+    def _on_quiescence(self) -> None:
         if self.phase is ShutdownPhase.DRAINING:
             self._stop("graceful")
 
-    def _stop(self, manner: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
+    def _stop(self, stop_mode: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
         """Tell the actors to stop, one group after the other."""
         self.phase = phase
         self._system.timers.end(None)
         at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
-        if manner != "graceful" and not at_once:
+        if stop_mode != "graceful" and not at_once:
             busy = [cell for cell in self._system.cells.values() if is_busy(cell)]
-            self._request(iter(busy), EndWork(manner, self._by))
-            manner = "graceful"
-        self._groups = self._in_turn(manner)
+            self._send_stops(iter(busy), EndWork(stop_mode, self._by))
+            stop_mode = "graceful"  # without work left they stop quickly, and in order
+        self._groups = self._groups_in_order(stop_mode)
         self._stop_next()
         self.advance()
 
-    def _in_turn(self, manner: HowToStop) -> Iterator[tuple[list[Cell], StopRequest]]:
+    def _groups_in_order(self, stop_mode: HowToStop) -> Iterator[_StopGroup]:
         """List who stops at the same time, and how.
 
-        Virtual actors first, and then one after the other, the one that started last first: so
-        `on_stopped` can use what was there before its actor. Children stop with their parents:
-        these may need them until then.
+        Virtual actors stop first. The others follow one by one, the latest first, so that
+        `on_stopped` can use the actors that were there before. Children stop with their parents,
+        which may need them until then.
         """
-        request, cells = StopRequest(manner, self._by), list(self._system.cells.values())
-        if manner != "graceful":
-            yield cells, request
+        request = StopRequest(stop_mode, self._by)
+        cells = list(self._system.cells.values())
+        if stop_mode != "graceful":
+            yield _StopGroup(cells, request)
             return
         roots = [cell for cell in cells if cell.parent is None]
         together = self._system.stops_together
-        yield [cell for cell in roots if together or activation_of(cell) is not None], request
+        first = [cell for cell in roots if together or activation_of(cell) is not None]
+        yield _StopGroup(first, request)
         while roots:
-            yield [roots.pop()], request
+            yield _StopGroup([roots.pop()], request)
 
     def _stop_next(self) -> None:
         """Stop the next group, and when it has ended the one after it."""
         groups = self._groups
-        for cells, request in groups:
-            # Most have nothing to do for their end, and stop on the spot.
-            left = [c for c in cells if c.state != STOPPED and not stop_idle(c, self._by)]
-            if left:
-                self._after(left, groups)
-                self._request(iter(left), request)
+        for group in groups:
+            remaining: list[Cell] = []
+            for cell in group.cells:
+                # Most have nothing to do for their end, and need no request.
+                has_stopped = cell.state == STOPPED or stop_idle(cell, self._by)
+                if not has_stopped:
+                    remaining.append(cell)
+            if remaining:
+                self._stop_next_after(remaining, groups)
+                self._send_stops(iter(remaining), group.request)
                 return
 
-    def _after(self, cells: list[Cell], groups: Iterator[Any]) -> None:
-        """Go on with the groups, if these still count, when all these have ended."""
+    def _stop_next_after(self, cells: list[Cell], groups: Iterator[_StopGroup]) -> None:
+        """Continue when all *cells* have stopped, unless an urgent call has replaced *groups*."""
         left = len(cells)
 
         def one_ended(_result: object) -> None:
@@ -351,27 +365,27 @@ class Shutdown(Part):
         for cell in cells:
             cell.extras.joiners[ended] = None
 
-    def _request(self, cells: Iterator[Cell], request: StopRequest) -> None:
-        """Tell some to stop, and the others when these have had their turn.
+    def _send_stops(self, cells: Iterator[Cell], request: StopRequest) -> None:
+        """Send a request to a batch of cells, and to the next batch in the loop's next turn.
 
         Each request takes a mailbox, so a million at once would need more memory than
         the actors.
         """
         system = self._system
-        lot = list(islice(cells, _LOT))
-        for cell in lot:
+        batch = list(islice(cells, _STOPS_PER_TURN))
+        for cell in batch:
             end_back_off(cell)
             system.world.deliver(cell, request, urgent=request.mode != "graceful")
-        if len(lot) == _LOT:
-            system.loop.call_soon(self._request, cells, request)
+        if len(batch) == _STOPS_PER_TURN:
+            system.loop.call_soon(self._send_stops, cells, request)
 
     def _kill(self) -> None:
         """Cancel all that still runs: the deadline is over."""
         self._system.out_of_time = True
-        self._set_timer(GRACE, self._give_up, "grace of shutdown")
+        self._set_timer(GRACE, self._leave_all_behind, "grace of shutdown")
         self._stop("now", ShutdownPhase.KILLING)
 
-    def _give_up(self) -> None:
+    def _leave_all_behind(self) -> None:
         system = self._system
         text = "%s does not %s within the time limit; the shutdown continues without it"
         for run in system.runs:
@@ -379,9 +393,9 @@ class Shutdown(Part):
         for cell in list(system.cells.values()):
             system.log.error(text, cell.full_path, "stop")
             leave_behind(cell)
-        self._over()
+        self._finish_closing()
 
-    def _over(self) -> None:
+    def _finish_closing(self) -> None:
         self.phase = ShutdownPhase.CLOSED
         self._system.is_closed = True
         for part in self._system.parts:
@@ -393,12 +407,11 @@ class Shutdown(Part):
         self._ended.set()
 
 
-def waits_inside(system: System) -> Cell | None:
-    """Find the actor of a system that cannot go on before the code that runs now.
+def _actor_that_waits_for_caller(system: System) -> Cell | None:
+    """Find an actor that cannot continue before the calling code has ended; else None.
 
-    Its handler runs now, or awaits the task that runs now: itself, in a `gather`, or as a
-    `free_call` of its program. None if there is none, or if the way from the handler to the task is
-    longer.
+    Its handler runs now, or it awaits the current task: directly, in a `gather`, or as a
+    `free_call` of its program. Longer chains from a handler to the task are not found.
     """
     cell = system.current_cell()
     if cell is not None:
@@ -412,15 +425,18 @@ def waits_inside(system: System) -> Cell | None:
     return None
 
 
-def _awaits(driver: Any, task: Any) -> bool:
-    waiting = driver.waiting
-    if waiting is None:  # a real task runs the handler, and knows what it waits for
-        waiting = getattr(getattr(driver, "task", None), "_fut_waiter", None)
+def _awaits(driver: Driver, task: object) -> bool:
+    """Tell whether a handler waits for a task. It reads private fields of asyncio's objects."""
+    waiting: object = driver.waiting
+    if waiting is None:
+        # In the fallback a real task runs the handler, and only that knows what it waits for.
+        handler_task = getattr(driver, "task", None)
+        waiting = getattr(handler_task, "_fut_waiter", None)
     if isinstance(waiting, ProgramWait):
-        return any(
-            getattr(it, "task", None) is task for it in innermost_waits([waiting.fiber], maxsize)
-        )
-    return waiting is task or task in getattr(waiting, "_children", ())
+        waits = innermost_waits([waiting.fiber], maxsize)
+        return any(getattr(wait, "task", None) is task for wait in waits)  # as a `TaskCall` has
+    gathered = getattr(waiting, "_children", ())  # of the future of `asyncio.gather`
+    return waiting is task or task in gathered
 
 
 async def _await_all(work: list[Awaitable[object]]) -> None:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, final
+from typing import TYPE_CHECKING, ClassVar, Final, final
 
 from effactor._quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
@@ -16,9 +15,11 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.configuration import StopRule
     from effactor_interpreters.runtime.state.world import Timer
 
-_INSTANT = 1e-9
+_ROUNDING_ERROR: Final = 1e-9
+"""Clocks count in floats, so a timer may seem to fire early by up to this many seconds."""
 
 
 def stop_by_policy(cell: Cell, why: str) -> None:
@@ -29,79 +30,122 @@ def stop_by_policy(cell: Cell, why: str) -> None:
 
 
 @final
-@dataclass(eq=False, repr=False, slots=True)
-class Policy:
-    """Decides after every message whether the actor goes on.
+class OneMessageRule:
+    """`StopMode.ONE_TIME`: the actor stops after its first message. It is a `StopRule`."""
 
-    For `AfterIdle`, one timer serves many messages: if it fires too early, it is set for the rest.
+    __slots__ = ()
+
+    def begin(self, cell: Cell) -> None:
+        """Do nothing."""
+
+    def ends_with(self, message: object) -> bool:
+        """Tell that the actor stops after any message."""
+        return True
+
+    def handled(self, cell: Cell, message: object) -> None:
+        """Stop the actor."""
+        stop_by_policy(cell, "one message")
+
+    def end(self) -> None:
+        """Do nothing."""
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class LastMessageRule:
+    """`AfterMessage`: the actor stops after a message that equals one. It is a `StopRule`."""
+
+    _last: object
+
+    def begin(self, cell: Cell) -> None:
+        """Do nothing."""
+
+    def ends_with(self, message: object) -> bool:
+        """Tell whether this is the last message."""
+        try:
+            return bool(message == self._last)
+        except Exception:  # `handled` logs it
+            return False
+
+    def handled(self, cell: Cell, message: object) -> None:
+        """Stop the actor if this was the last message, whether its handler has failed or not."""
+        try:
+            if message == self._last:
+                stop_by_policy(cell, f"after {quoted(message)}")
+        except Exception:  # the comparison is the user's code, but no handler: nobody supervises it
+            text = "%s: cannot compare %s with the message of its stop policy, %s"
+            cell.system.log.exception(text, cell.full_path, quoted(message), quoted(self._last))
+
+    def end(self) -> None:
+        """Do nothing."""
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class IdleRule:
+    """`AfterIdle`: the actor stops when it has been idle for some time. It is a `StopRule`.
+
+    One timer serves many messages: if it fires too early, it is set again for the remaining time.
     """
 
-    _declared: Any  # what `stop_policy()` has returned
-    _cell: Any = None
-    _since: float = 0.0  # the end of the latest message
+    _seconds: float
+    _cell: Cell | None = None  # from `begin` on
+    _idle_since: float = 0.0
     _timer: Timer | None = None
 
     recurs: ClassVar[bool] = True  # for the simulator: its timer never ends by itself
 
     def begin(self, cell: Cell) -> None:
-        """Learn that the actor may receive messages from now on."""
-        if isinstance(self._declared, AfterIdle):
-            with acting(cell):
-                self._cell, self._since = cell, cell.clock()
-                if self._timer is None:
-                    self._set(self._declared.seconds)
-
-    def ends_with(self, message: Any) -> bool:
-        """Tell whether the actor stops when it has handled this message."""
-        with suppress(Exception):  # of the comparison: `handled` tells
-            if isinstance(self._declared, AfterMessage):
-                return bool(message == self._declared.message)
-        return self._declared is StopMode.ONE_TIME
-
-    def handled(self, cell: Cell, message: Any) -> None:
-        """Learn that *cell*, the actor's own, has handled a message, well or not."""
-        if isinstance(self._declared, AfterIdle):
-            self._since = cell.clock()
-        elif self._declared is StopMode.ONE_TIME:
-            stop_by_policy(cell, "one message")
-        else:
-            last = self._declared.message
-            try:
-                if message == last:
-                    stop_by_policy(cell, f"after {quoted(message)}")
-            except Exception:  # a comparison is the user's code, and no handler
-                text = "%s: cannot compare %s with the message of its stop policy, %s"
-                cell.system.log.exception(text, cell.full_path, quoted(message), quoted(last))
-
-    def _set(self, seconds: float) -> None:
-        what = f"idle time of {self._cell.ref.path}"
-        self._timer = self._cell.system.world.call_later(seconds, self._fired, what)
-
-    def _fired(self) -> None:
-        cell, seconds, self._timer = self._cell, self._declared.seconds, None
-        if cell.state == STOPPED or not cell.is_alive:
-            return
+        """Start the timer, unless it runs."""
         with acting(cell):
-            idle = 0.0 if is_busy(cell) else cell.clock() - self._since
-            # Clocks count in floats: what is left of a second may be a few ulps.
-            if seconds - idle > _INSTANT:
-                self._set(seconds - idle)
-            else:
-                stop_by_policy(cell, f"idle for {seconds:g} s")
+            self._cell = cell
+            self._idle_since = cell.clock()
+            if self._timer is None:
+                self._set_timer(cell, self._seconds)
+
+    def ends_with(self, message: object) -> bool:
+        """Tell that no message stops the actor."""
+        return False
+
+    def handled(self, cell: Cell, message: object) -> None:
+        """Begin the idle time anew."""
+        self._idle_since = cell.clock()
 
     def end(self) -> None:
-        """Learn that the actor stops."""
+        """Cancel the timer."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
 
+    def _set_timer(self, cell: Cell, seconds: float) -> None:
+        what = f"idle time of {cell.ref.path}"
+        # The callback is a bound method, because the simulator finds `recurs` through it.
+        self._timer = cell.system.world.call_later(seconds, self._timer_fired, what)
 
-def policy_of(cell: Cell, declared: Any) -> Policy | None:
-    """Return what a class's `stop_policy()` means, if it returned *declared*; None for `NEVER`."""
+    def _timer_fired(self) -> None:
+        self._timer = None
+        cell = self._cell
+        if cell is None or cell.state == STOPPED or not cell.is_alive:
+            return
+        with acting(cell):
+            idle = 0.0 if is_busy(cell) else cell.clock() - self._idle_since
+            remaining = self._seconds - idle
+            if remaining > _ROUNDING_ERROR:
+                self._set_timer(cell, remaining)
+            else:
+                stop_by_policy(cell, f"idle for {self._seconds:g} s")
+
+
+def policy_of(cell: Cell, declared: object) -> StopRule | None:
+    """Return the rule for what a class's `stop_policy()` has returned; None for `NEVER`."""
     if declared is StopMode.NEVER:
         return None
-    if declared is StopMode.ONE_TIME or isinstance(declared, AfterMessage | AfterIdle):
-        return Policy(declared)
+    if declared is StopMode.ONE_TIME:
+        return OneMessageRule()
+    if isinstance(declared, AfterMessage):
+        return LastMessageRule(declared.message)
+    if isinstance(declared, AfterIdle):
+        return IdleRule(declared.seconds)
     raise TypeError(
         f"{type(cell.actor).__name__}.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME, "
         f"AfterMessage(message) or AfterIdle(seconds), got {quoted(declared)}"

@@ -1,14 +1,20 @@
-"""The end of an actor: stop requests, closing its mailbox, and leaving the system."""
+"""The parts of an actor's stop that never wait: the request, closing, and leaving the system.
+
+`stop_cell` sends a `StopRequest`. When the actor takes it, `instance.terminate` calls `close`, runs
+the hooks, and calls `stopped`. `stop_idle` is the shortcut for an actor that has nothing to do.
+"""
 
 from __future__ import annotations
 
 from asyncio import Task
 from collections import deque
 from threading import get_ident
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from effactor.events import Stopped
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox, asked_to_stop
+from effactor_interpreters.runtime.state.mailbox import MessageQueue
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.state.stash import take_stashed, take_user_messages
 from effactor_interpreters.runtime.state.system_messages import (
@@ -20,9 +26,11 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.actors._ref import HowToStop
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.mailbox import CellMailbox
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
 def forget_watch(notice: DeathNotice) -> None:
@@ -43,8 +51,8 @@ def send_notice(notice: DeathNotice, watched: Cell) -> None:
     notice.watcher.system.world.deliver(notice.watcher, notice)
 
 
-def stop_idle(cell: Cell, by: str | Cell | Run | None = None) -> bool:
-    """Stop an actor on the spot if it does nothing and nothing needs to be done for it.
+def stop_idle(cell: Cell, by: str | Sender | None = None) -> bool:
+    """Stop an actor at once if it does nothing and nothing needs to be done for it.
 
     *by* is the requesting actor or run, or its path; "" for code outside of actors, and None for
     the current actor.
@@ -59,30 +67,32 @@ def stop_idle(cell: Cell, by: str | Cell | Run | None = None) -> bool:
         cell.state != IDLE
         or cell.behavior.has_stopped
         or not world.instant
-        or (extras is not None and extras.end_matters)
-        or system.observed  # by somebody who is to hear of it
+        or (extras is not None and extras.needs_full_stop)
+        or system.observed  # a listener expects the events of a full stop
         or (system.timers.owned and cell in system.timers.owned)
         or get_ident() != system.thread
     ):
         return False
-    # As `close` and `stopped` do, but there are no messages, timers and joiners here.
+    # This is all that `close` and `stopped` do if there are no messages, timers and joiners.
     cell.halt()
-    is_outside = system.native and system.running is None
-    if by is None and not (is_outside and type(current_tasks.get(system.loop)) is Task):
-        by = stopper(cell)
-    why = asked_to_stop(by or "") if by is None or isinstance(by, str) else by
+    if by is None:
+        # The shortcut of `who_stops` for the usual caller: a task outside of actors and runs.
+        is_task = system.native and type(current_tasks.get(system.loop)) is Task
+        by = "" if is_task and system.running is None else who_stops(cell)
+    why = asked_to_stop(by) if isinstance(by, str) else by
     cell.mailbox = ClosedMailbox(cell, why, world.clock())
     system.forget(cell)
     return True
 
 
-def stopper(cell: Cell) -> str:
+def who_stops(cell: Cell) -> str:
     """Say who stops an actor now: a path, "itself", or "" for code outside of actors."""
-    system = cell.system
-    sender: Any = system.actor_or_run()
+    sender = cell.system.actor_or_run()
     if sender is None:
         return ""
-    return "itself" if getattr(sender, "front", sender) is cell else sender.full_path
+    if isinstance(sender, Cell) and sender.front is cell:
+        return "itself"
+    return sender.full_path
 
 
 def request_stop(cell: Cell, request: StopRequest) -> None:
@@ -90,27 +100,33 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
     mailbox = cell.mailbox
     if type(mailbox) is ClosedMailbox:
         if request.mode == "now" and cell.state != STOPPED:
-            _hurry(cell, request)
+            _interrupt_stop(cell, request)
         return
     extras = cell.extras
     extras.ended = request.reason
-    goes_on = type(request) is EndWork
-    leftovers = take_user_messages(cell) if goes_on else take_stashed(cell) + _emptied(mailbox)
+    stays_alive = type(request) is EndWork
+    refused = take_user_messages(cell) if stays_alive else _take_everything(cell, mailbox)
     if mailbox is None:
-        mailbox = cell.mailbox = deque()
-    # First in the mailbox while the others are refused: that may lead to new messages.
+        mailbox = deque[object]()
+        cell.mailbox = mailbox
+    # The request goes in before the others are refused, because that may lead to new messages.
     mailbox.appendleft(request)
-    for item in leftovers:
+    for item in refused:
         cell.refuse(item)
-    if goes_on:
+    if stays_alive:
         extras.ended = ""
     if cell.state == IDLE:
         cell.enqueue()
     elif extras.backoff is not None:
         end_back_off(cell)
-    elif request.mode == "now" and (cell.system.out_of_time or not extras.in_last_hooks):
+    elif request.mode == "now" and _may_be_interrupted(cell):
         extras.killed = extras.killed or f"was stopped ({request.reason})"
         cell.cancel()
+
+
+def _may_be_interrupted(cell: Cell) -> bool:
+    """Only the deadline of a shutdown interrupts hooks such as `on_stopped`."""
+    return cell.system.out_of_time or not cell.extras.in_last_hooks
 
 
 def end_back_off(cell: Cell) -> None:
@@ -119,42 +135,55 @@ def end_back_off(cell: Cell) -> None:
         settle(cell.extras_if_made.backoff)
 
 
-def _hurry(cell: Cell, request: StopRequest) -> None:
-    """Cut short what a stop waits for: its handlers, and those of the children."""
-    if (on_a_host := getattr(cell.actor, "__effactor_stop_children__", None)) is not None:
-        on_a_host("now", at_once=cell.extras.in_last_hooks and not cell.system.closing)
+def _interrupt_stop(cell: Cell, request: StopRequest) -> None:
+    """Cancel what a stop under way waits for: the actor's handlers, and those of its children."""
+    stop_on_host = _host_stop_of(cell)
+    if stop_on_host is not None:
+        stop_on_host("now", at_once=cell.extras.in_last_hooks and not cell.system.closing)
     for child in list(cell.children.values()):
-        if child.state != IDLE or not cell.system.closing:  # else it stops when it is its turn
+        if child.state != IDLE or not cell.system.closing:  # a shutdown stops idle ones in order
             cell.system.world.deliver(child, request, urgent=True)
-    if cell.system.out_of_time or not cell.extras.in_last_hooks:
+    if _may_be_interrupted(cell):
         cell.cancel()
+
+
+def stop_children_on_host(cell: Cell, mode: HowToStop) -> None:
+    """If the actor's object is on a host, tell the host to stop the children there."""
+    stop_on_host = _host_stop_of(cell)
+    if stop_on_host is not None:
+        stop_on_host(mode)
+
+
+def _host_stop_of(cell: Cell) -> Callable[..., object] | None:
+    # Only the proxy of an actor on a host has this method.
+    return getattr(cell.actor, "__effactor_stop_children__", None)
 
 
 def close(cell: Cell, reason: str) -> None:
     """Refuse all messages, those that wait and those that come."""
     extras = cell.extras_if_made
     if extras is not None:
-        extras.killed = None  # done: on_stopped must not be cancelled too
+        extras.killed = None  # the handler has ended, and `on_stopped` must not be canceled too
     if cell.driver is not None:
         cell.driver.end_grace()
     mailbox = cell.mailbox
     cell.mailbox = ClosedMailbox(cell, reason, cell.system.world.clock())
     cell.system.timers.end(cell)
-    if (configuration := cell.configuration) is not None and configuration.policy is not None:
+    configuration = cell.configuration
+    if configuration is not None and configuration.policy is not None:
         configuration.policy.end()
-    for item in take_stashed(cell) + _emptied(mailbox):
+    for item in _take_everything(cell, mailbox):
         cell.refuse(item)
 
 
-def _emptied(mailbox: Any) -> list[Any]:
-    """Take everything out of a mailbox that takes in no more."""
-    if mailbox is None or type(mailbox) is ClosedMailbox:
-        return []
-    if not isinstance(mailbox, deque):
-        left: list[Any] = mailbox.leftovers()
-        return left
-    items: list[Any] = list(mailbox)  # pyright: ignore[reportUnknownArgumentType]
-    mailbox.clear()
+def _take_everything(cell: Cell, mailbox: CellMailbox | None) -> list[object]:
+    """Take out the stashed items, and all of a mailbox that accepts no more messages."""
+    items = take_stashed(cell)
+    if isinstance(mailbox, deque):
+        items += mailbox
+        mailbox.clear()
+    elif type(mailbox) is MessageQueue:
+        items += mailbox.close()
     return items
 
 
@@ -175,12 +204,14 @@ def stopped(cell: Cell) -> None:
 def notify_of_end(cell: Cell) -> None:
     """Notify those who wait for the end of an actor, or watch it; end its own watches."""
     extras = cell.extras
-    joiners, extras.joiners = extras.joiners, {}
+    joiners = extras.joiners
+    extras.joiners = {}
     for joiner in joiners:
         settle(joiner)
     for notice in list(extras.watching.values()):
         forget_watch(notice)
-    notices, extras.watchers = extras.watchers, {}
+    notices = extras.watchers
+    extras.watchers = {}
     for notice in notices.values():
         send_notice(notice, cell)
 
@@ -194,7 +225,8 @@ def stop_cell(cell: Cell, mode: HowToStop) -> None:
         return
     if mode == "graceful":
         # An actor in a back-off does not read its mailbox, and no later restart is delayed.
-        cell.extras.leaving = True
+        cell.extras.stops_gracefully = True
         end_back_off(cell)
     if not cell.closed or mode == "now":
-        cell.system.world.deliver(cell, StopRequest(mode, stopper(cell)), urgent=mode != "graceful")
+        request = StopRequest(mode, who_stops(cell))
+        cell.system.world.deliver(cell, request, urgent=mode != "graceful")

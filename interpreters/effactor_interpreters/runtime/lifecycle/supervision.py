@@ -21,7 +21,7 @@ from effactor.actors._supervision import (
 )
 from effactor.errors import StoreFailed, is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
-from effactor_interpreters.runtime.lifecycle import instance
+from effactor_interpreters.runtime.lifecycle import instance, restart
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restarts import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
@@ -41,21 +41,21 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.turns.current_task import Steps
 
 
-def _stop(_error: BaseException) -> Directive:
+def _always_stop(_error: BaseException) -> Directive:
     return Directive.STOP
 
 
-_EPHEMERAL: Final = OneForOneStrategy(decider=_stop)
+_EPHEMERAL: Final = OneForOneStrategy(decider=_always_stop)
 """How ephemeral actors are supervised."""
 
 _TASKS: Final = OneForOneStrategy(
     decider={Exception: Directive.RESUME, MemoryError: Directive.ESCALATE}
 )
-"""How an agent is supervised whose task failed, if no strategy was set: that is its daily work."""
+"""How an agent is supervised if no strategy was set. It is normal for its tasks to fail."""
 
 
 class _Verdict(NamedTuple):
-    """What was decided."""
+    """What the strategy has decided about a failure."""
 
     directive: Directive
     siblings: list[Cell]  # the others whom it concerns, in the order of their start
@@ -70,7 +70,7 @@ def handle_failure(cell: Cell, failure: Failure) -> Steps[None]:
         yield from supervise(cell, failure.error, failure.message)
 
 
-def supervise(cell: Cell, error: BaseException, message: Any) -> Steps[None]:
+def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
     """Let the strategy of its supervisor decide about a cell whose handler raised *error*.
 
     *message* is what was being handled; None, or a system message, if it was no user's.
@@ -79,39 +79,51 @@ def supervise(cell: Cell, error: BaseException, message: Any) -> Steps[None]:
         message = None
     front = cell.front
     if front is not cell or cell.handles_apart:
-        # The instance is the front's, and ends when none of its handlers runs. A worker of a pool
-        # starts its new instance with its own context variables.
+        # A restart needs a turn of its own in two cases. Overlapping handlers share the instance of
+        # their front, which must wait for all of them. And a worker of a pool must start its new
+        # instance with its own context variables, and not with those of the handler.
         front.fail_soon(Failure(error, message, instance_of(front)))
         return
     while cell.is_alive:  # else it stops anyway, as the next thing that it does
         try:
-            directive, siblings, delay, if_it_fails, reason = _judge(cell, error, message)
+            verdict = _decide(cell, error, message)
         except FATAL:
             raise
-        except BaseException as wrong:  # the strategy is the user's code
+        except BaseException as strategy_error:  # the strategy is the user's code
             cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
-            reason = f"its supervisor strategy failed: {quoted(wrong)}"
+            reason = f"its supervisor strategy failed: {quoted(strategy_error)}"
             yield from instance.terminate(cell, reason, "now")
             return
-        if directive is Directive.RESUME:
+        if verdict.directive is Directive.RESUME:
             return
-        if directive is Directive.ESCALATE:
+        if verdict.directive is Directive.ESCALATE:
             yield from _escalate(cell, error)
             return
-        if directive is Directive.STOP:
-            for sibling in siblings:
-                why = f"stopped with {cell.full_path}, which was {reason}"
-                request = StopRequest("current", cell.full_path, why)
-                cell.system.world.deliver(sibling, request, urgent=True)
-            yield from instance.terminate(cell, reason, "now")
+        if verdict.directive is Directive.STOP:
+            _stop_siblings(cell, verdict)
+            yield from instance.terminate(cell, verdict.reason, "now")
             return
-        for sibling in siblings:
-            if not sibling.starting:  # else it has no instance yet to replace
-                sibling.fail_soon(Restart(error, None, instance_of(sibling), delay, if_it_fails))
-        failure = yield from _restart(cell, error, message, delay, if_it_fails)
+        _restart_siblings(error, verdict)
+        failure = yield from _restart(cell, error, message, verdict.delay, verdict.if_it_fails)
         if failure is None:
             return
-        error, message = failure, None
+        # The restart has failed, and that is supervised in the next round.
+        error = failure
+        message = None
+
+
+def _stop_siblings(cell: Cell, verdict: _Verdict) -> None:
+    for sibling in verdict.siblings:
+        why = f"stopped with {cell.full_path}, which was {verdict.reason}"
+        request = StopRequest("current", cell.full_path, why)
+        cell.system.world.deliver(sibling, request, urgent=True)
+
+
+def _restart_siblings(error: BaseException, verdict: _Verdict) -> None:
+    for sibling in verdict.siblings:
+        if not sibling.starting:  # else it has no instance yet to replace
+            request = Restart(error, None, instance_of(sibling), verdict.delay, verdict.if_it_fails)
+            sibling.fail_soon(request)
 
 
 def restart_with_others(cell: Cell, request: Restart) -> Steps[None]:
@@ -124,16 +136,16 @@ def restart_with_others(cell: Cell, request: Restart) -> Steps[None]:
 
 
 def _restart(
-    cell: Cell, error: BaseException, message: Any, delay: float, if_it_fails: IfRestartFails
+    cell: Cell, error: BaseException, message: object, delay: float, if_it_fails: IfRestartFails
 ) -> Steps[BaseException | None]:
     """Restart an actor; return why that failed, if it is to be supervised."""
-    failure = yield from instance.restart(cell, error, message, delay)
+    failure = yield from restart.restart(cell, error, message, delay)
     if failure is None or not cell.is_alive:
         return None
     # No sender waits for a restart, so no reply contains this error.
     cell.system.log.error("the restart of %s failed", cell.full_path, exc_info=failure)
     if if_it_fails == "wait" or isinstance(failure, StoreFailed):  # which is not the actor's fault
-        yield from instance.wait_unstarted(cell, failure)
+        yield from restart.wait_unstarted(cell, failure)
     elif if_it_fails == "supervise":
         return failure
     else:
@@ -152,7 +164,7 @@ def _escalate(cell: Cell, error: BaseException) -> Steps[None]:
         parent.fail_soon(failure)
 
 
-def _judge(cell: Cell, error: BaseException, message: Any) -> _Verdict:
+def _decide(cell: Cell, error: BaseException, message: object) -> _Verdict:
     """Ask the supervisor's strategy, and count the restart if it is one."""
     strategy = _strategy(cell, message)
     directive = strategy.decide(error)
@@ -163,60 +175,65 @@ def _judge(cell: Cell, error: BaseException, message: Any) -> _Verdict:
     siblings = _siblings(cell, strategy)
     if directive is Directive.STOP:
         return _Verdict(directive, siblings, reason=f"stopped by its supervisor: {quoted(error)}")
-    delay = _restarts(cell, strategy).next(cell.system.world, strategy, error)
-    if isinstance(delay, str):
-        cell.system.log.error("%s %s", cell.full_path, delay, exc_info=error)
-        return _Verdict(Directive.STOP, siblings, reason=f"{delay}: {quoted(error)}")
-    return _Verdict(directive, siblings, delay, _if_it_fails(cell, strategy))
+    delay_or_reason = _restarts(cell, strategy).next(cell.system.world, strategy, error)
+    if isinstance(delay_or_reason, str):
+        cell.system.log.error("%s %s", cell.full_path, delay_or_reason, exc_info=error)
+        return _Verdict(Directive.STOP, siblings, reason=f"{delay_or_reason}: {quoted(error)}")
+    return _Verdict(directive, siblings, delay_or_reason, _if_it_fails(cell, strategy))
 
 
 def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     if strategy.backoff is not None:
         return "supervise"
     # A virtual actor starts again by itself, and a pool that failed cannot handle a message.
-    starts_alone = instance.activation_of(cell) is None and not isinstance(cell.actor, PoolFront)
-    return "wait" if strategy.max_restarts is None and starts_alone else "stop"
+    if instance.activation_of(cell) is not None or isinstance(cell.actor, PoolFront):
+        return "stop"
+    return "wait" if strategy.max_restarts is None else "stop"
 
 
-def _strategy(cell: Cell, message: Any) -> SupervisorStrategy:
+def _strategy(cell: Cell, message: object) -> SupervisorStrategy:
     parent = cell.parent
     if cell.extras.ephemeral:
         return _EPHEMERAL
-    own = None if parent is None else parent.actor.supervisor_strategy()
-    if parent is not None and own is not None:
-        a_strategy(f"the result of supervisor_strategy() of {parent.full_path}", own)
+    of_parent = None
+    if parent is not None:
+        of_parent = parent.actor.supervisor_strategy()
+        if of_parent is not None:
+            a_strategy(f"the result of supervisor_strategy() of {parent.full_path}", of_parent)
     is_agent = hasattr(type(cell.actor), "__effactor_runs_tasks__")
     is_task = is_agent and isinstance(message, TaskMessage)
-    if is_task and (own or cell.system.strategy) == DEFAULT_STRATEGY:
+    if is_task and (of_parent or cell.system.strategy) == DEFAULT_STRATEGY:
         return _TASKS
-    return own or cell.system.strategy_for(cell, message)
+    return of_parent or cell.system.strategy_for(cell, message)
 
 
-def strategy_covers_error(cell: Cell, message: Any, error: BaseException) -> bool:
-    """Tell whether somebody has said what follows if a cell's handler raises this very error.
+def strategy_covers_error(cell: Cell, message: object, error: BaseException) -> bool:
+    """Tell whether the user has chosen what happens if a cell's handler raises this error.
 
-    A mapping of the strategy has its class, or a function of the user's decides. *message* is what
-    was being handled.
+    That is so if the strategy's mapping has the class of the error, or if the user's own function
+    decides. *message* is what was being handled.
     """
     try:
         strategy = _strategy(cell.front, message)
     except Exception:  # of the user's code: `supervise` deals with it
         return False
-    decider: Any = strategy.decider
+    decider: object = strategy.decider
     if isinstance(decider, Mapping):
         return is_one_of(error, tuple(cast("Mapping[type[Any], Directive]", decider)))
-    return decider not in (restart_or_escalate, _stop)
+    return decider not in (restart_or_escalate, _always_stop)
 
 
 def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
     """Return the restarts that count together with the one that is to come."""
     if not strategy.shares_limit or _is_alone(cell):
-        cell.extras.restarts = cell.extras.restarts or Restarts()
+        if cell.extras.restarts is None:
+            cell.extras.restarts = Restarts()
         return cell.extras.restarts
     if cell.parent is None:
         return cell.system.restarts
     extras = cell.parent.extras
-    extras.restarts_of_children = extras.restarts_of_children or Restarts()
+    if extras.restarts_of_children is None:
+        extras.restarts_of_children = Restarts()
     return extras.restarts_of_children
 
 
@@ -224,22 +241,24 @@ def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
     """List the others whom a restart or stop concerns, in the strategy's order."""
     if _is_alone(cell):
         return []
-    own, parent = cell.ref.name, cell.parent
+    own_name = cell.ref.name
+    parent = cell.parent
     cells = cell.system.cells
     children: Iterable[str]
     if parent is not None:
-        prefix, children = parent.ref.path, parent.children
+        prefix = parent.ref.path
+        children = parent.children
     else:
         prefix = ""
         children = _TopLevelNames(cells)
-    # A list: a generator, or a view of the children, must not change under the loop.
-    names = list(strategy.affected(own, children))
+    # `affected` may return a generator, or a view of children that change later.
+    names = list(strategy.affected(own_name, children))
     unknown = [name for name in names if f"{prefix}/{name}" not in cells]
     if unknown:
         raise ValueError(
             f"{strategy!r}: affected must return names of children, got {quoted(unknown[0])}"
         )
-    return [cells[f"{prefix}/{name}"] for name in names if name != own]
+    return [cells[f"{prefix}/{name}"] for name in names if name != own_name]
 
 
 class _TopLevelNames:

@@ -8,13 +8,13 @@ Invariants:
 * Between two messages the object has a state that is stored, or the one that it began with.
 * Each stored reply raises the version, also if the state is as before. So a charge that is still
   being handled loses against a refund that has found nothing to refund.
-* No attempt begins after the sender has given up: it might land behind its own compensation.
+* No attempt begins after the sender has left: it might be stored after its own compensation.
 * This middleware is the innermost: each call of a user's retry begins with the stored state.
 * A failure of the store is not the actor's: the message is refused, and nothing is restarted.
 
 Rejected:
 
-* Keeping the state in memory between messages: it is stale after a commit that was cancelled, and
+* Keeping the state in memory between messages: it is stale after a commit that was canceled, and
   after one of another process.
 * Storing what `system.load_state` gives: an old snapshot would undo stored changes.
 """
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
 
 ATTEMPTS: Final = 100
 """How often one message may lose against other writers."""
+
 _GENERATED: Final = "#"
 """The mark in the name of an actor that was spawned without one."""
 
@@ -110,7 +111,9 @@ class Persistence(Middleware):
         self._values = encoding_of(cell.system).values
         self._store = store
         kind = cell.actor.__effactor_persistent__
-        self._name = f"{kind}{cell.ref.path.removeprefix(f'{ROOT}{kind}')}"
+        # The path of a virtual actor begins with its class, which the name need not repeat.
+        path = cell.ref.path.removeprefix(f"{ROOT}{kind}")
+        self._name = f"{kind}{path}"
         self._state: str | None = None  # as last stored; before that, as at the first message
 
     async def restore(self, message_id: str = "") -> StoredActor:
@@ -125,14 +128,16 @@ class Persistence(Middleware):
     async def _reset(self) -> None:
         """Undo all changes of the object that are not stored."""
         if self._state is not None:
-            await self._cell.finish(self._cell.actor.load_state(self._values.loads(self._state)))
+            state = self._values.loads(self._state)
+            await self._cell.finish(self._cell.actor.load_state(state))
 
     async def _encoded_state(self) -> str:
-        return self._values.dumps(await self._cell.finish(self._cell.actor.save_state()))
+        state = await self._cell.finish(self._cell.actor.save_state())
+        return self._values.dumps(state)
 
     @override
-    async def on_receive(self, ctx: MiddlewareContext, message: Any, next_fn: Next) -> Any:
-        envelope = cast("MessageEnvelope", ctx)
+    async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
+        envelope = cast("MessageEnvelope", ctx)  # the runtime passes nothing else
         if not self._cell.actor.__effactor_persistent__:  # a placeholder after a failed restart
             return await next_fn(ctx, message)
         if envelope.stream is not None:
@@ -140,12 +145,12 @@ class Persistence(Middleware):
         try:
             return await self._handle(envelope, message, next_fn)
         except Exception as error:
-            failure = _of_the_store(error)
+            failure = _store_failure_in(error)
             if failure is None:
                 raise
         return _refuse(envelope, failure)
 
-    async def _handle(self, envelope: MessageEnvelope, message: Any, next_fn: Next) -> Any:
+    async def _handle(self, envelope: MessageEnvelope, message: object, next_fn: Next) -> object:
         """Handle a message until its reply is stored, and return that reply."""
         for _ in range(ATTEMPTS):
             reply = await self._attempt(envelope, message, next_fn)
@@ -159,10 +164,10 @@ class Persistence(Middleware):
         )
 
     async def _attempt(
-        self, envelope: MessageEnvelope, message: Any, next_fn: Next
+        self, envelope: MessageEnvelope, message: object, next_fn: Next
     ) -> StoredReply | None:
         """Return the stored reply; None if another writer has won, or the message is stashed."""
-        sent = envelope.message
+        sent = envelope.message  # an outer middleware may have replaced `message`
         fingerprint = f"{self._values.name(class_of(sent))} {self._values.digest(sent)}"
         stored = await self.restore(envelope.id)
         if stored.reply is not None:
@@ -201,19 +206,19 @@ class Persistence(Middleware):
         return reply
 
 
-async def _outcome(envelope: MessageEnvelope, message: Any, next_fn: Next) -> Exit[Any, Any]:
+async def _outcome(envelope: MessageEnvelope, message: object, next_fn: Next) -> Exit[Any, Any]:
     """Run the handler, and return its reply or its declared failure."""
     try:
         return Succeeded(await next_fn(envelope, message))
     except Exception as error:
         is_reply = error is not envelope.refused and is_declared(envelope.message, error)
-        if not is_reply or _of_the_store(error):
+        if not is_reply or _store_failure_in(error):
             raise
         return FailedWith(error.error if type(error) is Failed else error)
 
 
 def _check_sender(envelope: MessageEnvelope) -> None:
-    """Refuse a message whose sender has given up."""
+    """Refuse a message whose sender has stopped waiting."""
     cell = envelope.cell
     limit = envelope.limit
     if limit is not None and limit < cell.system.time():  # its timer may have yet to fire
@@ -240,7 +245,7 @@ def _check_repeat(envelope: MessageEnvelope, first: str, repeated: str) -> None:
     envelope.cell.system.log.warning("%s; it is not handled, and gets the first reply", text)
 
 
-def _of_the_store(error: BaseException) -> StoreFailed | None:
+def _store_failure_in(error: BaseException) -> StoreFailed | None:
     """Find a failure of the store, also of one that another actor has passed on."""
     while isinstance(error, HandlerFailed):
         error = error.cause

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.store import Store
 
 _SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
-"""What is meant for a server, even if it is misspelled. It may have a password."""
+"""Matches the URL of a server, even a misspelled one. It may have a password, so it must not be
+used as the name of a file."""
 
 
 def stores_of(system: System) -> Stores:

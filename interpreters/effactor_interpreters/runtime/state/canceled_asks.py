@@ -1,9 +1,13 @@
-"""Remove the asks from a mailbox whose senders have stopped waiting."""
+"""Remove the asks from a mailbox whose senders have stopped waiting, as after a timeout.
+
+Such an ask is skipped when its turn comes. But while the actor is stuck, the asks would pile up and
+keep their messages in memory. So the live world reports each sender that leaves.
+"""
 
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from effactor_interpreters.runtime.state.envelope import unpack_item
 from effactor_interpreters.runtime.state.mailbox import MessageQueue
@@ -11,47 +15,49 @@ from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.mailbox import CellMailbox
 
-_SHARE: Final = 32
+_ITEMS_FOR_EACH_CANCELED: Final = 32
+"""A mailbox is searched when one in this number of its items may be a canceled ask. So the cost for
+each canceled ask does not grow with the mailbox."""
 
 
 def asker_left(cell: Cell) -> None:
-    """Learn that the sender of a message has left. The message may still wait.
-
-    All that waits is looked through once a 32nd of it may be withdrawn. So the cost of each such
-    ask does not grow with the mailbox.
-    """
+    """Count an ask whose sender has left. If there are enough of them, remove those that wait."""
     cell = cell.front
     configuration = cell.configuration
     activation = None if configuration is None else configuration.activation
     if activation is not None:
         cell = activation.cell  # the ask may have been sent to an earlier incarnation
     extras = cell.extras
-    extras.withdrawn += 1
-    mailbox: Any = cell.mailbox
-    waiting = len(extras.stashed) + (0 if mailbox is None else len(mailbox))
+    extras.canceled_asks += 1
+    mailbox = cast("CellMailbox | None", cell.mailbox)
+    waiting = len(extras.stashed)
+    if mailbox is not None:
+        waiting += len(mailbox)
     if activation is not None:
         waiting += activation.pending_count
-    if extras.withdrawn * _SHARE < waiting:
+    if extras.canceled_asks * _ITEMS_FOR_EACH_CANCELED < waiting:
         return
-    extras.withdrawn = 0
+
+    extras.canceled_asks = 0
     if activation is not None:
         activation.forget_canceled_asks()
-    extras.stashed = [item for item in extras.stashed if _is_wanted(item)]
+    extras.stashed = [item for item in extras.stashed if not _is_canceled(item)]
     if type(mailbox) is deque:
-        _forget(mailbox)  # pyright: ignore[reportUnknownArgumentType]
+        _remove_canceled(mailbox)
     elif type(mailbox) is MessageQueue:
-        _forget(mailbox.items)
+        _remove_canceled(mailbox.items)
         mailbox.forget_canceled_asks()
 
 
-def _forget(items: deque[Any]) -> None:
-    wanted = [item for item in items if _is_wanted(item)]
-    if len(wanted) < len(items):
-        items.clear()
-        items.extend(wanted)
+def _remove_canceled(items: deque[object]) -> None:
+    remaining = [item for item in items if not _is_canceled(item)]
+    if len(remaining) < len(items):
+        items.clear()  # in place, because refs and a running batch hold the deque
+        items.extend(remaining)
 
 
-def _is_wanted(item: Any) -> bool:
+def _is_canceled(item: object) -> bool:
     message, reply = unpack_item(item)
-    return reply is None or isinstance(message, SystemMessage) or not reply.done()
+    return reply is not None and not isinstance(message, SystemMessage) and reply.done()

@@ -1,7 +1,7 @@
-"""The closed mailbox of a cell, and the data that only few cells need.
+"""`CellExtras`: the fields of a cell that most actors never need.
 
-An open mailbox is a plain deque (None while it is empty) or a `MessageQueue`. `CellExtras` is made
-when it is first needed, so that the cells of most actors stay small.
+Most actors have no children, watchers or settings, and never fail. So these fields are allocated
+on first use, which keeps their cells small.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.runtime.state.replies import Wait
+    from effactor_interpreters.runtime.state.replies import Reply, Wait
     from effactor_interpreters.runtime.state.restarts import Restarts
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
 
@@ -33,50 +33,59 @@ if TYPE_CHECKING:
 class CellExtras:
     """The rarely needed part of a cell."""
 
-    children: dict[str, Cell] = field(default_factory=dict)  # living ones, in order of start
-    snapshot: ReferenceType[ChildrenSnapshot] | None = None  # the one that reads `children`
-    joiners: dict[Any, None] = field(default_factory=dict)  # replies to settle when it has stopped
-    joiners_kept: int = 0  # how many were left after the last search for canceled ones
-    factory: Callable[[], Any] | None = None  # makes instances, if not the actor's class
-    starting: bool = False  # whether `on_started` has yet to run
-    unnamed_children: int = 0  # how many children without a name there have been
-    ended: str = ""  # why it stops, from the request until its mailbox is closed
+    # Settings.
+    configuration: Configuration | None = None  # what the actor has beyond the default
+    factory: Callable[[], object] | None = None  # makes instances, if the actor's class does not
     ephemeral: bool = False  # whether it is an ephemeral child, which is never restarted
-    killed: str | None = None  # why the running handler was cancelled for good
-    # Whether the last hooks of an instance run, such as `on_stopped`: only the deadline of a
-    # shutdown interrupts these.
-    in_last_hooks: bool = False
-    stashed: list[Any] = field(default_factory=list)  # mailbox items, in the order they came
+    is_traceable: bool = False  # whether this actor and all older ones get messages in envelopes
+
+    # Children.
+    children: dict[str, Cell] = field(default_factory=dict)  # living ones, in order of start
+    snapshot: ReferenceType[ChildrenSnapshot] | None = None  # the one that still reads `children`
+    unnamed_children: int = 0  # how many children have got a generated name
+
+    # Messages.
     envelope: MessageEnvelope | None = None  # the one whose message is being handled
     thread: Future[Any] | None = None  # the work in a thread that its handler waits for
-    configuration: Configuration | None = None  # what the actor has beyond the default
-    begun: int = 0  # how many of its middlewares have started, and not stopped
+    stashed: list[object] = field(default_factory=list)  # mailbox items, in order of arrival
+    canceled_asks: int = 0  # how many senders have left since the mailbox was last searched
+
+    # Start and restarts.
+    starting: bool = False  # whether `on_started` has yet to run
+    started_middlewares: int = 0  # how many of its middlewares have started, and not stopped
     instance: int = 0  # how many instances the actor has had before the present one
     instance_over: bool = False  # whether the present instance has run `on_stopped`, or must not
-    backoff: Wait | None = None  # what the actor waits with before its restart
+    backoff: Wait | None = None  # the wait before its restart
     failed_starts: int = 0  # how many restarts in a row have failed
-    leaving: bool = False  # whether a graceful stop is under way: then no restart is delayed
     restarts: Restarts | None = None  # those that count for this actor alone
-    restarts_of_children: Restarts | None = None  # those that count together
-    # Who watches the actor, and what it watches itself: each with the notice of that end.
-    watchers: dict[Cell, DeathNotice] = field(default_factory=dict)
-    watching: dict[ActorRef[Any], DeathNotice] = field(default_factory=dict)
+    restarts_of_children: Restarts | None = None  # those that count for all its children together
+
+    # Stop.
+    ended: str = ""  # why it stops, from the request until its mailbox is closed
+    killed: str | None = None  # why the running handler was canceled for good
+    stops_gracefully: bool = False  # whether that was requested; then no restart is delayed
+    # Whether the last hooks of an instance run, such as `on_stopped`. Only the deadline of a
+    # shutdown interrupts these.
+    in_last_hooks: bool = False
+    # In a simulation, the number of the `EndWork` event of a shutdown, or 0. Messages that were
+    # sent before it are refused, as they would be live, where they are in the mailbox by then.
+    refuses_before_event: int = 0
+
+    # Joins and death watch.
+    joiners: dict[Reply, None] = field(default_factory=dict)  # settled when it has stopped
+    joiners_kept: int = 0  # how many were left after the last search for canceled ones
+    watchers: dict[Cell, DeathNotice] = field(default_factory=dict)  # who watches this actor
+    watching: dict[ActorRef[Any], DeathNotice] = field(default_factory=dict)  # whom it watches
     # The notices of `watching` whose ref, as given to `watch`, is not their key: by that ref.
     watched_as: dict[ActorRef[Any], list[DeathNotice]] = field(default_factory=dict)
-    # Whether this actor and all older ones get their messages in envelopes.
-    is_traceable: bool = False
-    # In a simulation, the event since which it takes messages again, because a shutdown has ended
-    # its work; else 0.
-    refuses_before_event: int = 0
-    withdrawn: int = 0  # how many asks may wait in vain: their senders have left
 
     def add_child(self, name: str, child: Cell) -> None:
-        """Learn that a child has been spawned."""
+        """Add a child that has been spawned."""
         self._detach_snapshot()
         self.children[name] = child
 
     def remove_child(self, name: str) -> None:
-        """Learn that a child has stopped, if it is still known."""
+        """Remove a child that has stopped, if it is still there."""
         self._detach_snapshot()
         self.children.pop(name, None)
 
@@ -96,8 +105,8 @@ class CellExtras:
                 snapshot.detach()
 
     @property
-    def end_matters(self) -> bool:
-        """Whether the end of an idle actor takes more than leaving the system."""
+    def needs_full_stop(self) -> bool:
+        """Whether stopping the idle actor takes more than removing it from the system."""
         return bool(
             self.children
             or self.joiners
@@ -107,7 +116,7 @@ class CellExtras:
             or self.watchers
             or self.watching
             or self.configuration is not None
-            or self.leaving
+            or self.stops_gracefully
         )
 
 

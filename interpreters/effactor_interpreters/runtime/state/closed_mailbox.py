@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, final
 
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
 @final
@@ -19,17 +19,17 @@ class ClosedMailbox:
     """The mailbox of an actor that stops: whatever arrives is refused."""
 
     cell: Cell
-    _why: str | Cell | Run  # the reason in words, or the actor that has sent the stop request
+    _why: str | Sender  # the reason in words, or who has sent the stop request
     at: float  # since when, on the world's clock
 
     @property
     def reason(self) -> str:
-        """Why it stops, in words; made when first asked for, which is seldom."""
+        """Why it stops, in words. The text is made on first use, because most are never read."""
         if not isinstance(self._why, str):
             self._why = asked_to_stop(self._why.full_path)
         return self._why
 
-    def append(self, item: Any) -> None:
+    def append(self, item: object) -> None:
         """Refuse *item*."""
         cell = self.cell
         cell.system.world.record_found_closed(cell)
@@ -42,23 +42,25 @@ class ClosedMailbox:
 
 
 def asked_to_stop(by: str) -> str:
-    """Say why an actor stops that was asked to, by the actor of this path or by "" others."""
+    """Describe a stop request; *by* is the path of its sender, or "" for code outside of actors."""
     return f"asked to stop by {by}" if by else "asked to stop"
 
 
 def why_stopped(cell: Cell) -> str:
     """Say when and why the actor stopped."""
-    mailbox = cell.mailbox
-    # Without a reason, a graceful stop is still in the mailbox, or a shutdown has ended its work.
     system = cell.system
-    by = f"the shutdown of /{system.name}" if system.closing else ""
-    reason = cell.ended or asked_to_stop(by)
+    reason = cell.ended
+    if not reason:
+        # A graceful stop is still in the mailbox, or a shutdown has ended the actor's work.
+        by = f"the shutdown of /{system.name}" if system.closing else ""
+        reason = asked_to_stop(by)
+    mailbox = cell.mailbox
     if cell.state != STOPPED or type(mailbox) is not ClosedMailbox:
         return f"is stopping ({reason})"
-    ago = cell.system.world.clock() - mailbox.at
+    ago = system.world.clock() - mailbox.at
     return f"stopped {ago:.1f} s ago ({reason})"
 
 
-def stopped_error(cell: Cell, message: Any) -> ActorStopped:
+def stopped_error(cell: Cell, message: object) -> ActorStopped:
     """Make the error of an ask that comes too late."""
     return ActorStopped(cell.full_path, message, why_stopped(cell))

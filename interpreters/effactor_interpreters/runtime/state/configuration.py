@@ -104,16 +104,16 @@ class Routing(Protocol):
 
 
 class StopRule(Protocol):
-    """Stops an actor as its `stop_policy` says. See `Policy`."""
+    """Stops an actor as its `stop_policy` says. See `lifecycle/stop_policy.py`."""
 
     def begin(self, cell: Cell) -> None:
         """Learn that the actor may receive messages from now on."""
 
-    def ends_with(self, message: Any) -> bool:
+    def ends_with(self, message: object) -> bool:
         """Tell whether the actor stops when it has handled this message."""
         ...
 
-    def handled(self, cell: Cell, message: Any) -> None:
+    def handled(self, cell: Cell, message: object) -> None:
         """Learn that the actor has handled a message."""
 
     def end(self) -> None:
@@ -156,11 +156,11 @@ class VirtualLife(Protocol):
         ...
 
 
-class Threads(Protocol):
+class ThreadRunner(Protocol):
     """Runs `def` handlers in threads. See `Dispatcher`."""
 
     async def run(
-        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: Any
+        self, cell: Cell, envelope: MessageEnvelope, handler: Callable[..., Any], message: object
     ) -> Any:
         """Run a handler in a thread, and return what it returns."""
 
@@ -175,24 +175,22 @@ class StoredState(Protocol):
 @final
 @dataclass(eq=False, repr=False, slots=True)
 class Configuration:
-    """What a configured cell has beside its cold state."""
+    """The settings of a configured cell, and the objects that carry them out."""
 
     props: Props  # what its spawn asked for
     persistence: StoredState | None = None  # stores the state of a persistent actor
-    has_limits: bool = False  # whether messages grow too old, or one may be its last
-    is_bare: bool = False  # whether no setting looks at envelopes
+    has_limits: bool = False  # whether it has a time to live or a stop policy
+    is_bare: bool = False  # whether no setting needs messages in envelopes
     inbox: Inbox | None = None  # where its messages wait, if its mailbox has rules
     time_to_live: float | None = None  # seconds that a message may wait, unless its sender says
     middlewares: tuple[Middleware, ...] = ()  # the outermost first
-    # The `next_fn` of the outermost middleware. The pipeline makes it for the first message.
+    # The `next_fn` of the outermost middleware. It is made for the first message.
     inner_chain: Next | None = None
     policy: StopRule | None = None  # when it stops by itself
-    dispatcher: Threads | None = None  # where `def` handlers run, if in threads
+    dispatcher: ThreadRunner | None = None  # where `def` handlers run, if in threads
     router: Routing | None = None  # lets several cells handle its messages at once
-    has_host_settings: bool = False  # whether a host has told its stop policy and subscriptions
-    activation: VirtualLife | None = (
-        None  # starts a virtual actor, and takes the messages that it leaves
-    )
+    has_host_settings: bool = False  # whether its host has sent the stop policy and subscriptions
+    activation: VirtualLife | None = None  # set if it is a virtual actor
 
     def __post_init__(self) -> None:
         mailbox = self.props.mailbox
@@ -207,6 +205,6 @@ class Configuration:
         self.settle()
 
     def settle(self) -> None:
-        """Find out what its messages need, when a setting was added."""
+        """Compute `has_limits` and `is_bare` again, after a setting was added."""
         self.has_limits = self.time_to_live is not None or self.policy is not None
         self.is_bare = not (self.has_limits or self.dispatcher or self.middlewares)

@@ -38,7 +38,7 @@ FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
 UNSTORED: Final = "they could not be stored, or sent to a host"
 LATE: Final = "they arrived too late"
-"""Why messages are lost that no rule of the user's drops: these are worth a warning."""
+"""The causes of dead letters that the user has not asked for. Only these cause a warning."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,62 +61,73 @@ class DeadLetter:
         return f"DeadLetter(message={message}, target={self.target!r}, reason={self.reason!r})"
 
 
-class DeadLetterRoom:
+class DeadLetterLimit:
     """Keeps the dead letters of a system within a number and a size.
 
-    It has a record of its own of their sizes: in a simulation, a look at the letters counts as one.
+    It keeps their sizes in a deque of its own, and does not read the dead letters. The simulator
+    would record such a read, and explore more orders.
     """
 
-    def __init__(self, number: int, size: int) -> None:
-        """Begin; *size* is in bytes."""
-        self._limit = size
-        self._taken = 0
-        self._sizes: deque[int] = deque(maxlen=number)
+    def __init__(self, max_count: int, max_bytes: int) -> None:
+        self._max_bytes = max_bytes
+        self._total_bytes = 0
+        self._sizes: deque[int] = deque(maxlen=max_count)
 
-    def put(self, letters: deque[DeadLetter], letter: DeadLetter) -> None:
-        """Add a letter, and take out the oldest for which no room is left."""
-        sizes, size = self._sizes, _size_of(letter.message)
+    def put(self, dead_letters: deque[DeadLetter], dead_letter: DeadLetter) -> None:
+        """Add a dead letter, and remove the oldest ones for which no room is left."""
+        sizes = self._sizes
+        if sizes.maxlen == 0:
+            return
         if len(sizes) == sizes.maxlen:
-            self._taken -= sizes[0] if sizes else size
-        self._taken += size
+            self._total_bytes -= sizes.popleft()  # `dead_letters` drops its oldest by itself
+        size = _size_of(dead_letter.message)
+        self._total_bytes += size
         sizes.append(size)
-        letters.append(letter)
-        if self._taken > self._limit:
-            while self._taken > self._limit:
-                self._taken -= sizes.popleft()
-            while len(letters) > len(sizes):  # their owner may have taken some out
-                letters.popleft()
+        dead_letters.append(dead_letter)
+        if self._total_bytes <= self._max_bytes:
+            return
+        while self._total_bytes > self._max_bytes:
+            self._total_bytes -= sizes.popleft()
+        while len(dead_letters) > len(sizes):  # it may be shorter: the user can remove some
+            dead_letters.popleft()
 
 
-_MANY_PARTS: Final = 1000
-_NOT_ITS_OWN: Final = (type, ModuleType, FunctionType, BuiltinFunctionType, MethodType, ActorRef)
+_MAX_MEASURED_OBJECTS: Final = 1000
+
+_SHARED_TYPES: Final = (type, ModuleType, FunctionType, BuiltinFunctionType, MethodType, ActorRef)
+"""What lives on without the message that refers to it, and so does not count towards its size."""
 
 
-def _size_of(message: Any) -> int:
-    """Estimate how many bytes a message takes, with up to 1000 objects that it refers to."""
-    size, seen, parts = 0, {id(message)}, [message]
-    while parts:
-        part = parts.pop()
+def _size_of(message: object) -> int:
+    """Estimate how many bytes a message takes, with the objects that it refers to."""
+    size = 0
+    seen = {id(message)}
+    unmeasured = [message]
+    while unmeasured:
+        part = unmeasured.pop()
         size += sys.getsizeof(part, 0)
-        for each in gc.get_referents(part):
-            is_new = id(each) not in seen and len(seen) < _MANY_PARTS
-            if is_new and not isinstance(each, _NOT_ITS_OWN):
-                seen.add(id(each))
-                parts.append(each)
+        for referent in gc.get_referents(part):
+            is_new = id(referent) not in seen and len(seen) < _MAX_MEASURED_OBJECTS
+            if is_new and not isinstance(referent, _SHARED_TYPES):
+                seen.add(id(referent))
+                unmeasured.append(referent)
     return size
 
 
 @final
 @dataclass(eq=False, repr=False, slots=True)
 class Refusal:
-    """What `receive` returns if the message is not handled after all."""
+    """The outcome of a message that is not handled after all, in place of a reply."""
 
-    error: AskFailed  # for its sender; the words are those of a dead letter
+    error: AskFailed  # raised in the sender of an ask; for a tell, the reason of the dead letter
+
+
+_CAUSE_OF_ERROR: Final[dict[type, str]] = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}
 
 
 def refuse(
     cell: Cell,
-    message: Any,
+    message: object,
     reply: Reply | None,
     refusal: Refusal,
     envelope: MessageEnvelope | None = None,
@@ -133,7 +144,7 @@ def refuse(
         emit_dropped(envelope, error)
     if reply is None:
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
-        lost = {Unhandled: UNHANDLED, HandlerFailed: UNSTORED}.get(class_of(error), "")
+        lost = _CAUSE_OF_ERROR.get(class_of(error), "")
         cell.system.dead_letter(message, cell.full_path, reason or "dropped", lost, is_kept=is_kept)
     elif type(error) is HandlerFailed:
         handler_failed(reply, error.cause)
@@ -141,17 +152,17 @@ def refuse(
         reject(reply, error)
 
 
-def arrived(envelope: MessageEnvelope, under_way: Future[None]) -> None:
+def report_remote_delivery(envelope: MessageEnvelope, delivery: Future[None]) -> None:
     """Tell the sender whether a message has reached a mailbox outside of this process."""
-    error = CancelledError() if under_way.cancelled() else under_way.exception()
-    waiting = envelope.tell_waiter if envelope.reply is None else envelope.reply
+    error = CancelledError() if delivery.cancelled() else delivery.exception()
+    waiter = envelope.tell_waiter if envelope.reply is None else envelope.reply
     if error is None:
         settle(envelope.tell_waiter)
-    elif waiting is None:
+    elif waiter is None:
         cell = envelope.cell
         cell.system.dead_letter(envelope.message, cell.full_path, str(error), UNDELIVERED)
-    elif not waiting.done():
-        waiting.set_exception(error)
+    else:
+        reject(waiter, error)
 
 
 def emit_dropped(envelope: MessageEnvelope, error: BaseException) -> None:
@@ -162,7 +173,7 @@ def emit_dropped(envelope: MessageEnvelope, error: BaseException) -> None:
 
 
 _MAX_TARGETS: Final = 100
-"""For how many actors lost messages are counted apart."""
+"""For how many actors lost messages are counted separately."""
 
 
 @final
@@ -187,7 +198,7 @@ class LostMessages:
         log.warning(text, dead_letter.target, brief(dead_letter.message), reason)
 
     def log_totals(self, log: logging.Logger) -> None:
-        """Say how many messages were lost, now that the system ends."""
+        """Log how many messages were lost, now that the system ends."""
         for (target, cause), number in self._counts.items():
             if number > 1:
                 log.warning("%s: %d unhandled messages in total (%s)", target, number, cause)

@@ -3,8 +3,11 @@
 Most messages travel bare. One is put into an envelope if its sender adds something (headers, a
 priority, a cancellation token; a deadline, if the message has to wait), or if its receiver needs
 more than the message: it has middleware, its handlers read `self.context.message`, its mailbox has
-priorities, or somebody listens to events. So does what follows from an overlapping handler, if the
-receiver's handlers overlap: see `Router.rest`.
+priorities, or somebody listens to events. An actor whose handlers overlap also needs to know which
+message has caused another: see `MessageQueue.takes_bare`.
+
+So a mailbox item is one of three things: a bare message, a `Question` (a bare message and its reply
+object), or an envelope. `item_of` and `unpack_item` convert them.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from contextvars import ContextVar
 from dataclasses import replace
 from datetime import timedelta
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, NoReturn, final
+from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeAlias, final
 
 from typing_extensions import override
 
@@ -24,7 +27,8 @@ from effactor.events import Sent
 from effactor.traces._record import brief
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Mapping
+    from asyncio import Future
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Mapping
     from datetime import datetime
 
     from effactor.actors._envelope import CancellationToken, MessageKind
@@ -33,28 +37,49 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.context_propagation import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Routing
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.replies import Reply, Waiting
+    from effactor_interpreters.runtime.state.runs import Sender
 
 _NO_HEADERS: Final[Mapping[str, Any]] = MappingProxyType({})
 
 ACTS_FOR: Final[ContextVar[MessageEnvelope | Routing | None]] = ContextVar(
     "effactor_acts_for", default=None
 )
-"""In the tasks that a handler makes, if it is followed or may overlap others: its envelope, or
-without one the router for which it handles messages."""
+"""Tells a task which handler has created it: the handler's envelope, or else its router.
+
+It is set only for handlers that may overlap others, or whose events somebody follows.
+"""
+
+EventPosition: TypeAlias = tuple[int, int, Any]
+"""The step that has sent a message, the number of its event, and the simulator's key for it."""
+
+
+class ItemSink(Protocol):
+    """Where a handler puts the items of a streamed reply: to a consumer, or to another process."""
+
+    closed: bool  # whether the consumer has left
+
+    @property
+    def has_sent(self) -> bool:
+        """Whether the handler has yielded items."""
+        ...
+
+    def produce(self, generator: AsyncGenerator[Any, None], /) -> Awaitable[object]:
+        """Send all items of a handler that is a generator."""
+        ...
 
 
 @final
 class MessageEnvelope:
     """A message with its envelope. Handlers and middleware get this object, as `Envelope`."""
 
-    # What every envelope sets has a slot; the rest is rare, and the class's until it is set:
-    # an ask in an envelope is a fifth quicker so.
+    # The fields that every envelope sets have slots. The others are seldom set, so their defaults
+    # are attributes of the class. That makes an ask in an envelope a fifth quicker.
     __slots__ = (
         "__dict__",
         "caused_by",
         "cell",
-        "further",  # set only behind middleware
+        "further",
         "handled_by",
         "is_handled",
         "is_simple",
@@ -65,94 +90,115 @@ class MessageEnvelope:
         "reply",
         "sender_cell",
         "sent",
-        "stashed",  # set by the pipeline only
+        "stashed",
     )
 
+    # While it is sent and waits.
     full: Full | None = None  # why the inbox did not take it
-    source: str = ""  # path of its sender, where a simulated world keeps them apart
-    stream: Any = None  # of replies, if its sender wants one
-    remote_delivery: Any = (
-        None  # a future that is done when a mailbox outside of this process has it
-    )
+    tell_waiter: Waiting | None = None  # what a `tell` awaits until `remote_delivery` is done
+    has_expiry_timer: bool = False  # whether a timer fails it at the end of its time to live
+
+    # While it is handled.
+    stream: ItemSink | None = None  # set if its sender wants a streamed reply
+    refused: AskFailed | None = None  # why middleware or its handler has refused it
+
+    # What it inherits from the message that its sender was handling.
+    inherited_token: CancellationToken | None = None
+    trail: object = None  # a library's value for all messages that follow, such as a task's span
+    _conversation_start: MessageEnvelope | None = None  # the one that has the `correlation_id`
+
+    # For other processes.
+    remote_delivery: Future[None] | None = None  # done when a mailbox in another process has it
     is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
-    call: int = 0  # the number of the call that has brought it over a link
-    tell_waiter: Any = None  # the future of a `tell` that waits for room in the mailbox
-    event_position: Any = (
-        None  # in a simulation, when it was sent, and which effect of its sender it is
-    )
-    trail: Any = None  # what an earlier message passes on to all that follow from it
+    call: int = 0  # the number of the call that has brought it over the link to a host
+    has_span: bool = False  # whether another process has made the span of its handling
+
+    # For events, metrics and traces.
     span: int = 0  # its number in the events; 0 if there was no listener when it was sent
     parent_span: int | None = None  # of the message that its sender was handling
     carried: Carried | None = None  # its sender's context variables, if the system carries some
-    has_span: bool = False  # whether another process has made the span of its handling
     delivered: float | None = None  # when its handler began, if there are metrics
-    _sent_at: datetime | None = None
-    inherited_token: CancellationToken | None = None  # of the message that its sender was handling
+
+    # For the simulator.
+    source: str = ""  # the path of its sender
+    event_position: EventPosition | None = None  # set if it waits in an inbox
+
+    # Computed on first use.
     _id: str | None = None
-    _within: MessageEnvelope | None = None
-    refused: AskFailed | None = None  # why middleware or its handler has refused it
-    is_limited: bool = False  # whether a timer ends its wait when its time to live is over
+    _sent_at: datetime | None = None
 
     def __init__(
         self,
         cell: Cell,
-        message: Any,
+        message: object,
         kind: MessageKind,
-        sender: Cell | Run | None,
+        sender: Sender | None,
         options: SendOptions | None,
         limit: float | None,
     ) -> None:
-        # Behind middleware, the call of the rest: a coroutine, `RUNNING`, the waiter for its end,
-        # or None.
-        self.further: Any
-        self.stashed: bool  # whether its handler has set it aside: it comes again
-        # The envelope that its sender was handling, if that is known, or for a task the router
-        # whose handler made it; None once it has been handled.
-        self.caused_by: MessageEnvelope | Routing | None = None
         system = cell.system
         self.cell: Cell = cell
-        self.message: Any = message
-        self.reply: Any = None  # where its reply goes; None also while no sender has to wait for it
+        self.message: Any = message  # handlers and middleware read it, as any type
         self.kind: MessageKind = kind
-        self.sender_cell: Cell | Run | None = sender
+        self.sender_cell: Sender | None = sender
         self.options: SendOptions | None = options
         self.limit: float | None = limit  # when its sender stops waiting, on the loop's clock
-        # Whether it has no options, token, stream or trail.
-        self.is_simple: bool = options is None
         self.sent: float = system.time()
+        # None for a tell, and for an ask while it is handled on its sender's stack.
+        self.reply: Reply | None = None
+        # Whether it has no options, token, stream, trail or context variables.
+        self.is_simple: bool = options is None
         self.handled_by: Cell = cell  # the cell whose driver handles it
         self.is_handled: bool = False  # whether that is happening now
-        # As `current_envelope`, without its calls.
+        # The envelope that its sender was handling, if that is known, or for a task the router
+        # whose handler has created it. None once it has been handled.
+        self.caused_by: MessageEnvelope | Routing | None = None
+        # `handling/middleware.py` sets these two when the handling begins. `further` is the state
+        # of the call of `next_fn`: a coroutine, a marker, the waiter for its end, or None.
+        self.further: Any
+        self.stashed: bool  # whether its handler has stashed it
+
         if sender is None:
-            envelope: Any = ACTS_FOR.get()
-            if envelope is not None and type(envelope) is not MessageEnvelope:
-                self.caused_by, envelope = envelope, None
+            cause = ACTS_FOR.get()
         else:
             extras = sender.extras_if_made
-            envelope = None if extras is None else extras.envelope
-        if envelope is not None:
-            self.caused_by = envelope
-            if envelope.trail is not None:
-                self.trail, self.is_simple = envelope.trail, False
-            if kind == "ask" and envelope.cancellation is not None:
-                # The token that cancels the sender's own message cancels this ask, too.
-                self.inherited_token, self.is_simple = envelope.cancellation, False
-            if options is None or options.correlation_id is None:
-                # Only the first, which names the conversation: a chain of all would never end.
-                self._within = envelope._within or envelope  # noqa: SLF001 - of its own class
+            cause = None if extras is None else extras.envelope
+        if cause is not None:
+            self.caused_by = cause
+            if type(cause) is MessageEnvelope:
+                self._inherit_from(cause)
         if system.traced:
-            if carrier := system.carrier:
-                self.carried, self.is_simple = carrier.capture(), False
-                if options is not None and options.headers:
-                    self.carried = carrier.continued(options.headers, self.carried)
-            self.span = system.events.next_span()
-            if envelope is not None:
-                self.parent_span = envelope.span or None
-            if Sent in system.events.wanted:
-                system.events.emit(Sent(self, message, self.sent))
+            self._trace_sending()
 
-    # ------------------------------------------------------------ envelope
+    def _inherit_from(self, cause: MessageEnvelope) -> None:
+        if cause.trail is not None:
+            self.trail = cause.trail
+            self.is_simple = False
+        if self.kind == "ask" and cause.cancellation is not None:
+            # The token that cancels the sender's own message cancels this ask, too.
+            self.inherited_token = cause.cancellation
+            self.is_simple = False
+        if self.options is None or self.options.correlation_id is None:
+            # Only the first message is kept, because a chain of all would never be freed.
+            self._conversation_start = cause._conversation_start or cause
+
+    def _trace_sending(self) -> None:
+        """Capture the sender's context variables, number the message, and emit `Sent`."""
+        system = self.cell.system
+        carrier = system.carrier
+        if carrier:
+            self.carried = carrier.capture()
+            self.is_simple = False
+            if self.options is not None and self.options.headers:
+                self.carried = carrier.continued(self.options.headers, self.carried)
+        self.span = system.events.next_span()
+        if type(self.caused_by) is MessageEnvelope:
+            self.parent_span = self.caused_by.span or None
+        if Sent in system.events.wanted:
+            system.events.emit(Sent(self, self.message, self.sent))
+
+    # ------------------------------------------------------------ what handlers read
 
     @property
     def actor_ref(self) -> ActorRef[Any]:
@@ -169,7 +215,8 @@ class MessageEnvelope:
 
     def mark_from_server(self, stored_id: str, lease: int) -> None:
         """Take the id and the number of the lease with which it came back from a server."""
-        options, self.is_from_server = self.options, True
+        self.is_from_server = True
+        options = self.options
         if options is None:
             self.options = SendOptions(headers={"lease": lease})
         else:
@@ -182,8 +229,9 @@ class MessageEnvelope:
         chosen = None if self.options is None else self.options.correlation_id
         if chosen is not None:
             return chosen
-        # The conversation goes on, whatever becomes of the sender's own message.
-        return self.id if self._within is None else self._within.correlation_id
+        if self._conversation_start is None:
+            return self.id
+        return self._conversation_start.correlation_id
 
     @property
     def sender(self) -> ActorRef[Any] | None:
@@ -194,7 +242,7 @@ class MessageEnvelope:
     def sent_at(self) -> datetime:
         """When it was sent, in UTC."""
         if self._sent_at is None:
-            # Once: the machine's time of day and the loop's clock drift apart.
+            # It is computed once, because the time of day and the loop's clock drift apart.
             system = self.cell.system
             self._sent_at = system.world.now() + timedelta(seconds=self.sent - system.time())
         return self._sent_at
@@ -207,29 +255,30 @@ class MessageEnvelope:
 
     @property
     def headers(self) -> Mapping[str, Any]:
-        """What its sender wrote on it."""
+        """The headers that its sender gave it."""
         return _NO_HEADERS if self.options is None else MappingProxyType(self.options.headers)
 
     def outgoing_headers(self) -> dict[str, Any]:
         """Return its headers for another process, with those of its trace."""
-        carried = None if self.is_handled else self.carried  # a stand-in has begun its span
+        # While a proxy handles it, the proxy's span is the current one, and is sent instead.
+        carried = None if self.is_handled else self.carried
         return {**self.headers, **self.cell.system.carrier.headers(carried)}
 
     @property
     def cancellation(self) -> CancellationToken | None:
-        """The token that takes it back."""
+        """The token that cancels it."""
         chosen = None if self.options is None else self.options.cancellation
         return self.inherited_token if chosen is None else chosen
 
     @property
     def priority(self) -> int:
-        """How urgent it is: what its sender said, or the receiver's handler."""
+        """The priority that its sender gave it, or else that of its handler."""
         chosen = None if self.options is None else self.options.priority
         return self.cell.priority_of(self.message) if chosen is None else chosen
 
     @property
     def passes_on(self) -> bool:
-        """Whether it has something to pass on to what its handler sends."""
+        """Whether the messages that its handler sends inherit a trail or a token from it."""
         return self.trail is not None or self.cancellation is not None
 
     @property
@@ -255,15 +304,15 @@ class MessageEnvelope:
     def __repr__(self) -> str:
         return f"<{self.kind} {brief(self.message)} to {self.cell.ref.path}>"
 
-    # ------------------------------------------------------------ its end
+    # ------------------------------------------------------------ cancellation and expiry
 
     def reason_to_skip(self) -> AskFailed | None:
-        """Say why the message is not to be handled any more; None if it is."""
+        """Return the error of a message that is canceled or has expired; else None."""
         token = self.cancellation
         if token is not None and token.cancelled:
             return self.cancelled_error()
-        lives = self.time_to_live
-        if lives is not None and self.cell.system.time() - self.sent > lives:
+        time_to_live = self.time_to_live
+        if time_to_live is not None and self.cell.system.time() - self.sent > time_to_live:
             return self.expired_error()
         return None
 
@@ -282,27 +331,29 @@ class MessageEnvelope:
         return MessageDropped(self.cell.full_path, self.message, reason)
 
     def cancelled_error(self) -> AskCancelled:
-        """Make the error of an ask whose token was cancelled."""
+        """Make the error of an ask whose token was canceled."""
         token = self.cancellation
         reason = "" if token is None else token.reason
         return AskCancelled(self.cell.full_path, self.message, reason)
 
     def unhandled(self, cell: Cell) -> Unhandled:
-        """Make the error of a message that no handler takes."""
-        self.refused = error = Unhandled(cell.full_path, self.message, cell.behavior.names)
+        """Mark the message as refused because no handler takes it, and return the error."""
+        error = Unhandled(cell.full_path, self.message, cell.behavior.names)
+        self.refused = error
         return error
 
 
-class Question(tuple[Any, Any]):
+class Question(tuple[object, "Reply"]):
     """A mailbox item that wants a reply: the message, and where its reply goes.
 
-    It is a class of its own, so that messages may be tuples. An envelope carries its reply itself.
+    It is a class of its own, so that messages may be tuples. It has no named fields, because a
+    `NamedTuple` is slower to make, and each ask that waits makes one.
     """
 
     __slots__ = ()
 
 
-def item_of(message: Any, reply: Any) -> Any:
+def item_of(message: object, reply: Reply | None) -> object:
     """Return the mailbox item for a message, an envelope or a system message."""
     if type(message) is MessageEnvelope:
         message.reply = reply
@@ -310,47 +361,55 @@ def item_of(message: Any, reply: Any) -> Any:
     return message if reply is None else Question((message, reply))
 
 
-def unpack_item(item: Any) -> tuple[Any, Any]:
-    """Return what a mailbox item holds, as `item_of` takes it: a message, and its reply or None."""
+def unpack_item(item: object) -> tuple[object, Reply | None]:
+    """Return the arguments from which `item_of` has made an item. An envelope stays one."""
     if type(item) is Question:
         return item
-    return item, item.reply if type(item) is MessageEnvelope else None
+    if type(item) is MessageEnvelope:
+        return item, item.reply
+    return item, None
 
 
-def in_envelope(cell: Cell, message: Any, reply: Any) -> MessageEnvelope:
-    """Put a message that has travelled bare into an envelope; its sender is not known."""
-    envelope = MessageEnvelope(cell, message, "tell" if reply is None else "ask", None, None, None)
+def users_message(message: object) -> object:
+    """Return the message in an envelope, or a bare message itself."""
+    return message.message if type(message) is MessageEnvelope else message
+
+
+def in_envelope(cell: Cell, message: object, reply: Reply | None) -> MessageEnvelope:
+    """Put a message that has traveled bare into an envelope; its sender is not known."""
+    kind: MessageKind = "tell" if reply is None else "ask"
+    envelope = MessageEnvelope(cell, message, kind, None, None, None)
     envelope.reply = reply
     return envelope
 
 
-def current_envelope(sender: Any) -> MessageEnvelope | None:
-    """Return the envelope that a sender is handling, or for which a task acts."""
+def current_envelope(sender: Sender | None) -> MessageEnvelope | None:
+    """Return the envelope that a sender is handling, or for which the current task acts."""
     if sender is not None:
         return envelope_of(sender)
-    found = ACTS_FOR.get()
-    return found if type(found) is MessageEnvelope else None
+    cause = ACTS_FOR.get()
+    return cause if type(cause) is MessageEnvelope else None
 
 
-def envelope_of(sender: Any) -> MessageEnvelope | None:
+def envelope_of(sender: Sender | None) -> MessageEnvelope | None:
     """Return the envelope that a sender is handling, if it is an actor that handles one."""
-    extras = getattr(sender, "extras_if_made", None)
-    found: MessageEnvelope | None = None if extras is None else extras.envelope
-    return found
+    extras = None if sender is None else sender.extras_if_made
+    return None if extras is None else extras.envelope
 
 
 @contextmanager
-def because_of(sender: Any, envelope: MessageEnvelope | None) -> Generator[None, None, None]:
+def because_of(sender: Sender, envelope: MessageEnvelope | None) -> Generator[None, None, None]:
     """Let what a timer of *sender* sends be caused by the message that set the timer.
 
     The sender may be handling another message meanwhile.
     """
-    extras = getattr(sender, "extras_if_made", None)
+    extras = sender.extras_if_made
     if extras is None:
         yield
         return
-    outer, extras.envelope = extras.envelope, envelope
+    previous = extras.envelope
+    extras.envelope = envelope
     try:
         yield
     finally:
-        extras.envelope = outer
+        extras.envelope = previous

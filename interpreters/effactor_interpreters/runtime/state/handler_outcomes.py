@@ -27,18 +27,21 @@ COROUTINE: Final[Any] = types.CoroutineType
 """What an `async def` handler returns."""
 
 GENERATOR: Final[Any] = types.AsyncGeneratorType
-"""What a handler must be, and not return."""
+"""A handler may be an async generator. To return one is a mistake, which gets an error."""
 
 WORK: Final[Any] = (Program, COROUTINE, Future, GENERATOR)
-"""What a handler may return instead of its reply, and what only looks like it."""
+"""The results of a handler that are not yet its reply."""
 
 
-def as_raised(target: Cell, message: Any, error: BaseException) -> BaseException:
-    """Return what a sender may see raised for what a handler raised.
+def as_raised(target: Cell, message: object, error: BaseException) -> BaseException:
+    """Return the exception to raise in the sender, after a handler has raised *error*.
 
-    That is the error itself, but for some: a CancelledError would look as if the sender were
-    cancelled, a StopIteration cannot be raised in a coroutine, a GeneratorExit would look as if it
-    were closed, and where no guard holds the message is unhandled.
+    That is the error itself, except in four cases:
+
+    * `CancelledError` would look as if the sender were canceled.
+    * `GeneratorExit` would look as if the sender were closed.
+    * `StopIteration` cannot be raised in a coroutine.
+    * `NoGuardHolds` means that the message is unhandled.
     """
     if isinstance(error, CancelledError):
         return HandlerFailed(target.full_path, message, error)
@@ -46,20 +49,20 @@ def as_raised(target: Cell, message: Any, error: BaseException) -> BaseException
         return Unhandled(target.full_path, message, target.behavior.names)
     if isinstance(error, StopIteration | GeneratorExit):
         name = type(error).__name__
-        stopped = RuntimeError(f"a handler of {target.full_path} raised {name}")
-        stopped.__cause__ = error
-        return stopped
+        wrapper = RuntimeError(f"a handler of {target.full_path} raised {name}")
+        wrapper.__cause__ = error
+        return wrapper
     return error
 
 
 def is_closed(cell: Cell, error: BaseException) -> bool:
     """Tell whether an error is the GeneratorExit of closing a handler, and not one of its own."""
-    # What is closed does not run meanwhile.
+    # A handler is closed from outside, while it waits. So its cell is not running then.
     return isinstance(error, GeneratorExit) and cell.state != RUNNING
 
 
 def is_fatal(cell: Cell, error: BaseException) -> bool:
-    """Tell whether an exception is for the process, or for the frame where it was caught."""
+    """Tell whether an exception must pass through: it ends the process, or closes the handler."""
     if isinstance(error, GeneratorExit):
         return is_closed(cell, error)
     return isinstance(error, FATAL)
@@ -75,25 +78,25 @@ def is_unhandled(target: Cell, message: object, error: BaseException) -> bool:
     )
 
 
-def note_handling(cell: Cell, message: Any, error: BaseException) -> None:
+def note_handling(cell: Cell, message: object, error: BaseException) -> None:
     """Note on what a handler raised whose handler it was, and of which message."""
     note(error, f"in {cell.full_path}: handling {brief(message)}")
 
 
-def as_failure(target: Cell, message: Any, error: BaseException) -> Any:
+def as_failure(target: Cell, message: object, error: BaseException) -> object:
     """Return what an asking program fails with after a handler raised."""
     if is_declared(message, error):
         return error.error if type(error) is Failed else error
     if isinstance(error, HandlerFailed) and isinstance(error.cause, CancelledError):
-        return error  # of this very handler: see `as_raised`
+        return error  # `as_raised` has wrapped it already
     if is_unhandled(target, message, error):
         return error  # there was no handler
     return HandlerFailed(target.full_path, message, error)
 
 
 NO_MESSAGE: Final[Any] = Marker("NO_MESSAGE")
-"""What a cell handles while no program of a message handler runs."""
+"""The value of `Cell.handling` while no program of a message handler runs."""
 
 
 STASHED: Final[Any] = Marker("STASHED")
-"""What a cell handles after `stash`, and what `Cell.finish` then returns."""
+"""The value of `Cell.handling` after `stash`, and what `Cell.finish` then returns."""

@@ -9,9 +9,9 @@ if TYPE_CHECKING:
 
 
 def elsewhere(who: str, what: str = "") -> RuntimeError:
-    """Make the error of something that belongs to a loop, and was done in another place.
+    """Make the error of a call from another thread or event loop.
 
-    *who* runs on the loop; *what* is the function that was called, if that says more.
+    *who* names the actor or the system; *what* names the function that was called, or is "".
     """
     where = f"{what}: " if what else ""
     return RuntimeError(

@@ -1,22 +1,23 @@
 """`MessageQueue`: the mailbox of an actor with settings. A full one rejects, drops or lets wait.
 
-The order of users' messages, and what happens to one too many, is up to an `Inbox`, which users can
-write. The queue adds what must hold for every inbox. Things wait in these places:
+The order of users' messages, and what happens to one too many, is up to an `Inbox`: see
+`effactor/actors/_mailbox_order.py`. Users can write their own. The queue adds what must hold for
+every inbox. It hands out its contents in this order:
 
-* `items`: system messages, and messages that were put back. They are taken first. Without an inbox,
-  everything waits here.
-* `inbox`: users' messages.
-* `blocked`: messages whose senders wait for room, in the order in which they came.
-* `_behind`: system messages that wait for the messages before them, in whatever order those
-  are taken.
-* `_ending`: a graceful stop. It is taken when the inbox is empty. Later messages are refused, or
-  kept in `_late` for the next incarnation of a virtual actor.
+1. `items`: system messages, and messages that were put back. Without an inbox, everything is here.
+2. `inbox`: users' messages. Whenever one leaves, the first of the `blocked` senders gets its room.
+3. `_graceful_stop`, when the inbox is empty. Later messages are refused, or kept in `_after_stop`
+   for the next incarnation of a virtual actor.
+
+A system message that must wait for the messages before it is in `_barriers` until they have left
+the inbox. Then it moves to `items`.
 
 Invariants:
 
 * The inbox gets no system message. It could drop a stop, reorder it, or have no room for it.
 * No new message overtakes one in `blocked`, unless it comes from another thread, which cannot wait.
-* A message is refused for lack of room only after the withdrawn ones have been removed.
+* Canceled and expired messages are swept out of a full inbox before a message is refused. A large
+  inbox is swept only for some of the messages that find it full: see `_is_sweep_due`.
 * If other threads may tell, `_lock` guards the inbox, which so needs no lock of its own. Replies
   are settled and listeners are called without the lock, on the event loop.
 * An inbox that raises does not end the actor, and an ask that it fails to take gets an error.
@@ -30,21 +31,23 @@ from __future__ import annotations
 
 from asyncio import isfuture
 from collections import deque
-from dataclasses import dataclass
+from contextlib import suppress
 from functools import partial
-from itertools import takewhile
 from threading import Lock, RLock, get_ident
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
+
+from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
 from effactor.actors._mailbox_order import FifoInbox, Full, Inbox
 from effactor.errors import MailboxFull, MessageDropped
+from effactor_interpreters.runtime.state.blocked_senders import BlockedSender, BlockedSenders
 from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
-    arrived,
     emit_dropped,
     refuse,
+    report_remote_delivery,
 )
 from effactor_interpreters.runtime.state.envelope import (
     ACTS_FOR,
@@ -55,33 +58,39 @@ from effactor_interpreters.runtime.state.envelope import (
     item_of,
     unpack_item,
 )
+from effactor_interpreters.runtime.state.mailbox_barriers import Barriers
 from effactor_interpreters.runtime.state.replies import settle, when_settled
 from effactor_interpreters.runtime.state.system_messages import PROBE, StopRequest, SystemMessage
 from effactor_interpreters.runtime.turns.turn import IDLE
 
 if TYPE_CHECKING:
+    from asyncio import Future
     from collections.abc import Callable
     from contextlib import AbstractContextManager
 
     from effactor.actors._envelope import SendOptions
-    from effactor.actors._mailbox_order import Queued
+    from effactor.actors._mailbox_order import PriorityInbox, Queued
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox
     from effactor_interpreters.runtime.state.configuration import Configuration
+    from effactor_interpreters.runtime.state.replies import Reply, Waiting
 
-_REST: Final = 0.1
-"""Seconds until an inbox that raised is asked again."""
+Q = TypeVar("Q", bound="Queued")
 
+CellMailbox: TypeAlias = "deque[object] | MessageQueue | ClosedMailbox"
+"""The mailbox of a plain actor, of an actor with settings, or of one that stops."""
 
-@final
-@dataclass(eq=False, repr=False, slots=True)
-class _Barrier:
-    """A system message that is due when the messages before it have left the inbox."""
+_PutResult: TypeAlias = "Queued | Full | Future[None] | None"
+"""What `Inbox.put` returns: what it has dropped, `Full`, a delivery to a server, or None."""
 
-    item: Any
-    left: int  # how many of those are still there
-    # The messages that came after it, by identity: a user's need not be hashable.
-    later: dict[int, Any]
+_RETRY_DELAY: Final = 0.1
+"""Seconds until an inbox whose `take` has raised is asked again."""
+
+_CLOSE_ATTEMPTS: Final = 3
+"""How often an inbox is asked for the messages left in it, if that fails."""
+
+_SWEEP_BUDGET: Final = 32
+"""How many waiting messages are examined, on average, for each message that finds no room."""
 
 
 @final
@@ -89,6 +98,14 @@ class MessageQueue:
     """The mailbox of a configured cell: system messages, and an inbox for users' messages.
 
     It has those methods of a deque that cells and drivers use.
+
+    Attributes:
+        items: What is taken before the inbox.
+        inbox: Where users' messages wait. None if they wait in `items`, and after `close`.
+        blocked: The senders that wait for room in the inbox.
+        thread: The thread of the event loop, if other threads may tell; else None.
+        is_fifo: Whether the inbox only keeps messages in order. Then they need no envelope.
+        is_direct: Whether `put_at_once` may bypass the methods of the inbox.
     """
 
     def __init__(self, cell: Cell, configuration: Configuration) -> None:
@@ -98,48 +115,71 @@ class MessageQueue:
             raise TypeError(
                 f"{type(mailbox).__name__}.open must return an Inbox or None, got {quoted(inbox)}"
             )
-        threaded = mailbox is not None and mailbox.threaded
+        is_threaded = mailbox is not None and mailbox.threaded
+        # A dispatcher counts, because a handler in a thread may try to tell its own actor.
+        has_threads = is_threaded or configuration.dispatcher is not None
+        is_simple = not has_threads and configuration.time_to_live is None
+
         self.cell: Cell = cell
         self.configuration: Configuration = configuration
-        self.inbox: Inbox | None = inbox  # where messages wait, if not in `items`
-        # A handler in a thread may try to tell its own actor something.
-        is_simple = (
-            not (threaded or configuration.dispatcher) and configuration.time_to_live is None
-        )
-        # Whether its inbox only keeps messages in order: then they may wait there bare.
+        self.items: deque[object] = deque()
+        self.inbox: Inbox | None = inbox
+        self.blocked: BlockedSenders = BlockedSenders()
+        self.thread: int | None = get_ident() if is_threaded else None
         self.is_fifo: bool = is_simple and type(inbox) is FifoInbox
-        # Whether a sender may put what it sends where it waits, without `put`.
         self.is_direct: bool = self.is_fifo or (is_simple and inbox is None)
-        self.items: deque[Any] = deque()  # what comes before the inbox
-        # Envelopes whose senders wait for room, each with what its sender waits for: None for an
-        # ask, which waits for its reply anyway.
-        self.blocked: deque[tuple[MessageEnvelope, Any]] = deque()
-        # The actor's own thread, if others may put into its inbox.
-        self.thread: int | None = get_ident() if threaded else None
-        # An inbox is used by one thread at a time, so that it needs no locks of its own.
+        # The inbox again, if `is_fifo`. The shortcuts use its deque.
+        self._fifo: FifoInbox | None = cast("FifoInbox", inbox) if self.is_fifo else None
         # Without threads a reentrant lock does nothing, in less time than a `nullcontext`.
-        self._lock: AbstractContextManager[Any] = Lock() if threaded else RLock()
-        self._many: int = _MANY
-        self._unswept: int = 0  # of the last sweep's items, those that no refusal has paid for
-        self._waking: bool = False
-        self._ending: StopRequest | None = None
-        self._behind: list[_Barrier] = []
-        self._late: list[MessageEnvelope] = []
-        self._resting: bool = False
+        self._lock: AbstractContextManager[object] = Lock() if is_threaded else RLock()
+        self._barriers = Barriers()
+        self._graceful_stop: StopRequest | None = None
+        self._after_stop: list[MessageEnvelope] = []
+        self._sweep_debt = 0  # see `_is_sweep_due`
+        self._is_wake_scheduled = False  # by another thread
+        self._awaits_retry = False  # whether `inbox.take` has raised; it counts as empty meanwhile
         if inbox is not None:
-            inbox.attach(partial(self._on_loop, self._wake))  # which any thread may call
+            inbox.attach(self._wake_from_thread)
             inbox.serve(cell)
 
-    # ------------------------------------------------------------ in
+    # ------------------------------------------------------------ what waits
+
+    @property
+    def waiting(self) -> int:
+        """How many messages wait in the inbox."""
+        if self._fifo is not None:
+            return len(self._fifo.items)  # saves the call of its `__len__`
+        if self.inbox is None or self._awaits_retry:
+            return 0
+        return len(self.inbox)
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether nothing waits in front of a message that comes now."""
+        if self.items or self._graceful_stop is not None or self._awaits_retry:
+            return False
+        inbox = self.inbox
+        if inbox is None:
+            return True
+        return not inbox.is_elsewhere and len(inbox) == 0
+
+    def __len__(self) -> int:
+        length = len(self.items) + self.waiting
+        if self._graceful_stop is not None and not self._awaits_retry:
+            length += 1
+        return length
+
+    # ------------------------------------------------------------ putting in
 
     def takes_bare(self, *, is_ask: bool = False) -> bool:
-        """Whether a message that is sent now needs no envelope, because no code would read it.
+        """Tell whether a message that is sent now needs no envelope, because no code would read it.
 
-        During the restart of an actor whose handlers overlap, the messages that these wait for must
-        be told from others: so what follows from a handler gets an envelope. An ask may lead back
-        to such an actor through any other.
+        An actor whose handlers overlap restarts only when they have ended. Meanwhile it handles
+        the messages that they wait for, and recognizes those by `caused_by`. So what a handler
+        sends to such an actor needs an envelope, as does an ask, which may lead back to one.
         """
-        cell, configuration = self.cell, self.configuration
+        cell = self.cell
+        configuration = self.configuration
         system = cell.system
         if not configuration.is_bare or system.traced or cell.behavior.reads_envelopes:
             return False
@@ -150,237 +190,155 @@ class MessageQueue:
         sender = system.current_cell()
         return sender is None or envelope_of(sender) is None
 
-    def put_at_once(self, message: Any, reply: Any = None) -> bool:
-        """Accept a message if there is room and no sender waits.
+    def put_at_once(self, message: object, reply: Reply | None = None) -> bool:
+        """Accept a message if there is room and no sender waits; return whether it did.
 
-        The message of an ask comes with its *reply*, and in an envelope if it needs one.
+        It is the shortcut of `put`. The message of an ask comes with its *reply*, and in an
+        envelope if it needs one.
         """
-        # Shortcut of `put`.
-        cell, system, items = self.cell, self.cell.system, self.items
+        cell = self.cell
+        system = cell.system
         if not (self.is_direct and system.world.direct) or get_ident() != system.thread:
             return False
-        fifo: Any = self.inbox
+        fifo = self._fifo
+        items: deque[Any] = self.items  # in a FIFO, bare messages wait among the `Queued`
         if fifo is not None:
-            items, capacity = fifo.items, fifo.capacity
-            if (
-                self.blocked
-                or self._behind
-                or self._ending is not None
-                or (capacity is not None and len(items) >= capacity)
-            ):
+            if self.blocked or self._barriers or self._graceful_stop is not None:
+                return False
+            items = fifo.items
+            if fifo.capacity is not None and len(items) >= fifo.capacity:
                 return False
         if reply is not None:
             if not cell.is_alive:
                 return False
             message = item_of(message, reply)
-        # An inbox says `None` and `Full`.
+        # As results of an inbox, `None` and `Full` have meanings, so they cannot wait in it bare.
         elif fifo is None or message is None or type(message) is Full or not self.takes_bare():
             message = MessageEnvelope(cell, message, "tell", system.actor_or_run(), None, None)
         items.append(message)
         if cell.state == IDLE:
             cell.enqueue()
-        elif (router := self.configuration.router) is not None and router.is_resting:
-            system.world.wake(cell)
+        else:
+            router = self.configuration.router
+            if router is not None and router.is_resting:
+                system.world.wake(cell)
         return True
 
-    def append(self, item: Any) -> None:
-        """Take what a ref or the runtime appends."""
+    def append(self, item: object) -> None:
+        """Accept what a ref or the runtime appends."""
         if isinstance(item, MessageEnvelope | Question | SystemMessage):
             self.put(item)
         else:
             self.cell.tell_nowait(item)  # of a ref that was made before the cell was configured
 
-    def appendleft(self, item: Any) -> None:
-        """Take an item of the runtime's that comes before all others."""
+    def appendleft(self, item: object) -> None:
+        """Accept an item of the runtime that comes before all others."""
         self.items.appendleft(item)
 
-    def put(self, item: Any) -> None:
-        """Take an item that the world delivers."""
-        if self.inbox is not None:
-            if type(item) is MessageEnvelope:
-                self._offer(self.inbox, item)
-                return
-            if type(item) is StopRequest and item.mode == "graceful":
-                if self._ending is None:
-                    self._ending = item  # behind all that came before it
-                self._wake()
-                return
-            message, _reply = unpack_item(item)
-            if (
-                isinstance(message, SystemMessage)
-                and message.waits_for_messages
-                and self.cell.is_alive
-            ):
-                self._put_behind(self.inbox, item)
-                return
-        self.put_now(item)
+    def put(self, item: object) -> None:
+        """Accept an item that the world delivers."""
+        inbox = self.inbox
+        if inbox is None:
+            self.put_now(item)
+        elif type(item) is MessageEnvelope:
+            self._put_message(inbox, item)
+        elif type(item) is StopRequest and item.mode == "graceful":
+            if self._graceful_stop is None:
+                self._graceful_stop = item
+            self._wake()
+        elif _waits_for_messages(item) and self.cell.is_alive:
+            self._put_barrier(inbox, item)
+        else:
+            self.put_now(item)
 
-    def put_now(self, item: Any) -> None:
-        """Take an item of the runtime's that waits for nothing."""
+    def put_now(self, item: object) -> None:
+        """Accept an item of the runtime that does not wait for the inbox."""
         self.items.append(item)
         self._wake()
 
-    def _put_behind(self, inbox: Inbox, item: Any) -> None:
-        """Take an item of the runtime's that waits for the messages before it."""
-        if self._ending is not None:
-            self.cell.refuse(item)
+    def _put_message(self, inbox: Inbox, envelope: MessageEnvelope) -> None:
+        """Put a user's message into the inbox, and act on the result."""
+        if not self.cell.is_alive:
+            self.cell.refuse(envelope)
             return
-        with self._lock:
-            self._behind.append(_Barrier(item, len(inbox) + len(self.blocked), {}))
-        self._release()
-
-    def _release(self) -> None:
-        """Deliver those items that no message is before any more."""
-        while self._behind:
-            with self._lock:
-                inbox = self.inbox
-                # An inbox may lose messages without saying so.
-                empty = inbox is None or not (self._resting or len(inbox) or self.blocked)
-                due = (
-                    self._behind[:]
-                    if empty
-                    else [*takewhile(lambda it: it.left <= 0, self._behind)]
-                )
-                del self._behind[: len(due)]
-            if not due:
-                return
-            for barrier in due:
-                self.cell.system.world.deliver_after_inbox(self.cell, barrier.item)
-
-    def _gone(self, envelope: Any) -> None:
-        """Learn that a message waits no more."""
-        for barrier in self._behind:
-            if barrier.later.pop(id(envelope), None) is None:
-                barrier.left -= 1
-
-    def _offer(self, inbox: Inbox, envelope: MessageEnvelope) -> None:
-        if self._ending is not None or not self.cell.is_alive:
-            if self.cell.is_alive and self.configuration.activation is not None:
-                self._late.append(envelope)  # for the next incarnation
-            else:
+        if self._graceful_stop is not None:
+            if self.configuration.activation is None:
                 self.cell.refuse(envelope)
+            else:
+                self._after_stop.append(envelope)
             return
         try:
-            refused = self._try(inbox, envelope)
+            result = self._put_or_sweep(inbox, envelope)
         except Exception as error:
-            self._failed(envelope, error)
+            self._report_failed_put(envelope, error)
             if envelope.reply is None:
                 raise
             return
-        if refused is None:
+        if result is None:
             self._wake()
-        elif type(refused) is not Full and isfuture(refused):
-            envelope.remote_delivery = refused
-            refused.add_done_callback(partial(arrived, envelope))
-        elif type(refused) is not Full:
-            self._drop(refused)
-            if refused is not envelope:
-                self._wake()
-        elif refused is Full.WAIT and envelope.reply is not None:
-            self.block(envelope, None)
+        elif type(result) is Full:
+            self._found_full(envelope, result)
+        elif isfuture(result):
+            envelope.remote_delivery = result
+            result.add_done_callback(partial(report_remote_delivery, envelope))
         else:
-            envelope.full = refused  # the code that sent the message reads it
-            if envelope.reply is not None:
-                envelope.reply.set_exception(self.report_full(envelope))
-        if self._behind:
-            self._release()
+            self._report_dropped(result)
+            if result is not envelope:  # an older one has made room for it
+                self._wake()
+        if self._barriers:
+            self._release_barriers()
 
-    def _failed(self, envelope: MessageEnvelope, error: Exception) -> None:
-        """Learn that the inbox has failed to take an envelope."""
+    def _put_or_sweep(self, inbox: Inbox, envelope: MessageEnvelope) -> _PutResult:
+        """Put an envelope in. If the inbox is full, sweep it and try once more."""
+        with self._lock:
+            if self._barriers:
+                self._barriers.message_arrived(envelope)
+            result = Full.WAIT if self.blocked else self._put_locked(inbox, envelope)
+        if type(result) is not Full:
+            return result
+        if self.is_fifo and self.blocked and envelope.reply is not None:
+            return result  # an ask behind other senders waits in any case
+        if not self._is_sweep_due():
+            return result
+        self.forget_canceled_asks()
+        with self._lock:
+            return Full.WAIT if self.blocked else self._put_locked(inbox, envelope)
+
+    def _put_locked(self, inbox: Inbox, envelope: MessageEnvelope) -> _PutResult:
+        """Call `inbox.put`. The caller holds the lock."""
+        result = inbox.put(envelope)
+        if result is not None and type(result) is not Full and not isfuture(result):
+            self._barriers.message_left(result)
+        return result
+
+    def _report_failed_put(self, envelope: MessageEnvelope, error: Exception) -> None:
+        """Report that `inbox.put` has raised. The caller passes the error on to a `tell`."""
         if envelope.reply is None:
             emit_dropped(envelope, error)
             return
-        # This is the only reply that the sender of an ask gets.
         reason = f"its mailbox failed: {quoted(error)}"
-        failed = MessageDropped(self.cell.full_path, envelope.message, reason)
-        failed.__cause__ = error
-        emit_dropped(envelope, failed)
-        envelope.reply.set_exception(failed)
+        dropped = MessageDropped(self.cell.full_path, envelope.message, reason)
+        dropped.__cause__ = error
+        emit_dropped(envelope, dropped)
+        envelope.reply.set_exception(dropped)
 
-    def _try(self, inbox: Inbox, envelope: MessageEnvelope) -> Any:
-        """Put an envelope in; if it is full, make room first."""
-        with self._lock:
-            for barrier in self._behind:
-                barrier.later[id(envelope)] = envelope
-            # Those that wait for room come first.
-            refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
-        is_ask = envelope.reply is not None
-        # An ask behind other senders waits in any case; a sweep for each would be quadratic.
-        if type(refused) is not Full or (self.is_fifo and self.blocked and is_ask):
-            return refused
-        if self._is_sweep_due():
-            self.forget_canceled_asks()
-            with self._lock:
-                refused = Full.WAIT if self.blocked else self._put_in(inbox, envelope)
-        return refused
+    def _wake(self) -> None:
+        self._is_wake_scheduled = False
+        self.cell.system.world.wake(self.cell)
 
-    def _is_sweep_due(self) -> bool:
-        """Count a message that found no room; tell whether enough of them came for a sweep."""
-        self._unswept -= _SWEPT_FOR_EACH
-        if self._unswept > 0:
-            return False
-        self._unswept = self.waiting
-        return True
+    # ------------------------------------------------------------ when the inbox is full
 
-    def _put_in(self, inbox: Inbox, envelope: MessageEnvelope) -> Any:
-        """Put an envelope in, and return the result of the inbox. The caller has the lock."""
-        refused = inbox.put(envelope)
-        if refused is not None and type(refused) is not Full and not isfuture(refused):
-            self._gone(refused)
-        return refused
-
-    def _sweep(self, inbox: Inbox) -> list[MessageEnvelope]:
-        """Remove withdrawn messages; return those to refuse, without the lock."""
-        withdrawn: list[MessageEnvelope] = []
-
-        def leaves(item: Queued) -> bool:
-            reply = unpack_item(item)[1]
-            if reply is None or not reply.done():
-                if type(item) is not MessageEnvelope or item.reason_to_skip() is None:
-                    return False
-                withdrawn.append(item)
-            self._gone(item)
-            return True
-
-        inbox.sweep(leaves)
-        return withdrawn
-
-    def forget_canceled_asks(self) -> None:
-        """Remove withdrawn messages, and accept messages that wait for room."""
-        if self.inbox is not None:
-            with self._lock:
-                withdrawn = self._sweep(self.inbox)
-            for item in withdrawn:
-                self._refuse(item)
-        self._admit()
-
-    def _refuse(self, item: MessageEnvelope) -> None:
-        error = item.reason_to_skip()
-        if error is not None:
-            refuse(self.cell, item.message, item.reply, Refusal(error), item)
-
-    def block(self, envelope: MessageEnvelope, waiting: Any) -> None:
-        """Let the sender of an envelope wait for room; see `blocked`."""
-        if len(self.blocked) >= self._many:
-            # Senders that have given up must not pile up while nothing is taken.
-            for each in self.blocked:
-                if _has_given_up(*each):
-                    self._gone(each[0])
-            self.blocked = deque(each for each in self.blocked if not _has_given_up(*each))
-            self._many = max(_MANY, 2 * len(self.blocked))
-        self.blocked.append((envelope, waiting))
-        token = envelope.cancellation
-        if token is not None and waiting is not None:
-
-            def withdraw() -> None:
-                if not waiting.done():
-                    self._refuse(envelope)
-                    waiting.set_result(None)
-
-            when_settled(waiting, token.on_cancel(withdraw))
+    def _found_full(self, envelope: MessageEnvelope, full: Full) -> None:
+        """Block or reject an ask. The sender of a tell does that itself: it reads `full`."""
+        if full is Full.WAIT and envelope.reply is not None:
+            self.block(envelope, None)
+            return
+        envelope.full = full
+        if envelope.reply is not None:
+            envelope.reply.set_exception(self.report_full(envelope))
 
     def report_full(self, envelope: MessageEnvelope) -> MailboxFull:
-        """Make the same error as `full_error`, and emit an event."""
+        """Emit the event of a message that is rejected, and return the error for its sender."""
         error = self.full_error(envelope)
         emit_dropped(envelope, error)
         return error
@@ -391,7 +349,9 @@ class MessageQueue:
         capacity = None if mailbox is None else mailbox.capacity
         return MailboxFull(self.cell.full_path, envelope.message, capacity or 0)
 
-    def _drop(self, dropped: Any) -> None:
+    def _report_dropped(self, result: _PutResult) -> None:
+        """Fail the ask, or make a dead letter of the tell, that a full inbox has dropped."""
+        dropped = cast("Queued", result)  # the callers have excluded the other results
         if self.is_fifo:
             dropped = self._enveloped(dropped)
         mailbox = self.configuration.props.mailbox
@@ -403,165 +363,273 @@ class MessageQueue:
         is_kept = getattr(mailbox, "overflow", None) != "drop_oldest"
         refuse(self.cell, dropped.message, reply, Refusal(error), envelope, is_kept=is_kept)
 
-    def _wake(self) -> None:
-        self._waking = False
-        self.cell.system.world.wake(self.cell)
+    def block(self, envelope: MessageEnvelope, room: Waiting | None) -> None:
+        """Let a sender wait for room; *room* is as in `BlockedSender`."""
+        for sender in self.blocked.prune():
+            self._barriers.message_left(sender.envelope)
+        self.blocked.append(BlockedSender(envelope, room))
+        if room is None:
+            return  # an ask watches its token itself
+        token = envelope.cancellation
+        if token is not None:
+            remove_callback = token.on_cancel(partial(self._cancel_blocked_tell, envelope, room))
+            when_settled(room, remove_callback)
 
-    # ------------------------------------------------------------ in, from other threads
+    def _cancel_blocked_tell(self, envelope: MessageEnvelope, room: Reply) -> None:
+        if not room.done():
+            self._refuse_skipped(envelope)
+            room.set_result(None)
 
-    def tell_from_thread(self, message: Any, options: SendOptions | None) -> None:
-        """Take a message from another thread.
+    def _admit_blocked(self) -> None:
+        """Give free room to the blocked senders, in order. Then release due barriers."""
+        while self.inbox is not None and self.blocked:
+            sender = self.blocked[0]
+            envelope = sender.envelope
+            may_be_skipped = not (self.is_fifo and envelope.is_simple)
+            if sender.has_left():
+                self._barriers.message_left(envelope)
+            elif may_be_skipped and envelope.reason_to_skip() is not None:
+                self._barriers.message_left(envelope)
+                self._refuse_skipped(envelope)
+                settle(sender.room)
+            else:
+                try:
+                    with self._lock:
+                        result = self._put_locked(self.inbox, envelope)
+                except Exception as error:
+                    self._fail_first_blocked(error)
+                    continue
+                if type(result) is Full:
+                    break
+                if result is not None:
+                    self._report_dropped(result)
+                self._wake()
+                settle(sender.room)
+            self.blocked.popleft()
+        if self._barriers:
+            self._release_barriers()
+
+    def _fail_first_blocked(self, error: Exception) -> None:
+        sender = self.blocked.popleft()
+        self._barriers.message_left(sender.envelope)
+        self._report_failed_put(sender.envelope, error)
+        if sender.room is not None:
+            sender.room.set_exception(error)
+
+    # ------------------------------------------------------------ canceled and expired messages
+
+    def forget_canceled_asks(self) -> None:
+        """Remove canceled and expired messages, and give their room to blocked senders."""
+        if self.inbox is not None:
+            with self._lock:
+                skipped = self._sweep_locked(self.inbox)
+            for envelope in skipped:
+                self._refuse_skipped(envelope)
+        self._admit_blocked()
+
+    def _is_sweep_due(self) -> bool:
+        """Count a message that has found no room, and tell whether to sweep the inbox for it.
+
+        A sweep examines every waiting message. That is a debt, of which each message that finds no
+        room pays `_SWEEP_BUDGET`. So the cost for each does not grow with the inbox.
+        """
+        self._sweep_debt -= _SWEEP_BUDGET
+        if self._sweep_debt > 0:
+            return False
+        self._sweep_debt = self.waiting
+        return True
+
+    def _sweep_locked(self, inbox: Inbox) -> list[MessageEnvelope]:
+        """Remove canceled and expired messages. The caller holds the lock.
+
+        Returns:
+            Those whose senders have yet to be told. The caller does that without the lock.
+        """
+        skipped: list[MessageEnvelope] = []
+
+        def is_removed(item: Queued) -> bool:
+            _message, reply = unpack_item(item)
+            if reply is None or not reply.done():
+                if type(item) is not MessageEnvelope or item.reason_to_skip() is None:
+                    return False
+                skipped.append(item)
+            self._barriers.message_left(item)
+            return True
+
+        inbox.sweep(is_removed)
+        return skipped
+
+    def _refuse_skipped(self, envelope: MessageEnvelope) -> None:
+        error = envelope.reason_to_skip()
+        if error is not None:
+            refuse(self.cell, envelope.message, envelope.reply, Refusal(error), envelope)
+
+    # ------------------------------------------------------------ barriers
+
+    def _put_barrier(self, inbox: Inbox, item: object) -> None:
+        """Accept a system message that waits for the messages before it."""
+        if self._graceful_stop is not None:
+            self.cell.refuse(item)
+            return
+        with self._lock:
+            self._barriers.add(item, earlier=len(inbox) + len(self.blocked))
+        self._release_barriers()
+
+    def _release_barriers(self) -> None:
+        """Deliver the system messages that have no earlier message left to wait for."""
+        while self._barriers:
+            with self._lock:
+                # An inbox may lose messages without saying so. If it is empty, all are due.
+                is_empty = not self._has_messages()
+                due = self._barriers.take_all() if is_empty else self._barriers.take_due()
+            if not due:
+                return
+            for item in due:
+                self.cell.system.world.deliver_after_inbox(self.cell, item)
+
+    def _has_messages(self) -> bool:
+        if self.inbox is None:
+            return False
+        return self._awaits_retry or len(self.inbox) > 0 or len(self.blocked) > 0
+
+    # ------------------------------------------------------------ from other threads
+
+    def tell_from_thread(self, message: object, options: SendOptions | None) -> None:
+        """Accept a message on another thread. All but the `put` itself is left to the event loop.
 
         Raises:
             MailboxFull: If there is no room.
         """
-        cell, inbox = self.cell, self.inbox
-        envelope = MessageEnvelope(cell, message, "tell", None, options, None)
-        withdrawn: list[MessageEnvelope] = []
-        refused: Any = envelope
+        envelope = MessageEnvelope(self.cell, message, "tell", None, options, None)
+        skipped: list[MessageEnvelope] = []
         with self._lock:
-            open_ = self.inbox is not None and self._ending is None
-            if inbox is not None and open_:
-                for barrier in self._behind:
-                    barrier.later[id(envelope)] = envelope
-                refused = self._put_in(inbox, envelope)
-                if type(refused) is Full and self._is_sweep_due():
-                    withdrawn = self._sweep(inbox)
-                    refused = self._put_in(inbox, envelope)
-            must_wake = refused is not envelope and type(refused) is not Full and not self._waking
+            inbox = self.inbox
+            if inbox is None or self._graceful_stop is not None:
+                is_open = False
+                result = None
+            else:
+                is_open = True
+                self._barriers.message_arrived(envelope)
+                result = self._put_locked(inbox, envelope)
+                if type(result) is Full and self._is_sweep_due():
+                    skipped = self._sweep_locked(inbox)
+                    result = self._put_locked(inbox, envelope)
+            is_accepted = is_open and result is not envelope and type(result) is not Full
+            must_wake = is_accepted and not self._is_wake_scheduled
             if must_wake:
-                self._waking = True
-        for item in withdrawn:
-            self._on_loop(self._refuse, item)
-        if not open_:
-            self._on_loop(cell.refuse, envelope)
-        elif type(refused) is Full:
+                self._is_wake_scheduled = True
+        for skipped_envelope in skipped:
+            self._report_on_loop(self._refuse_skipped, skipped_envelope)
+        if not is_open:
+            self._report_on_loop(self.cell.refuse, envelope)
+        elif type(result) is Full:
             error = self.full_error(envelope)
-            self._on_loop(lambda: emit_dropped(envelope, error))
+            self._call_on_loop(partial(emit_dropped, envelope, error))
             raise error
-        elif refused is not None:
-            self._on_loop(self._drop, refused)
+        elif result is not None:
+            self._report_on_loop(self._report_dropped, cast("Queued", result))
         if must_wake:
-            self._on_loop(self._wake)
-        if self._behind:
-            self._on_loop(self._release)
+            self._wake_from_thread()
+        if self._barriers:
+            self._call_on_loop(self._release_barriers)
 
-    def _on_loop(self, function: Callable[..., object], *args: Any) -> None:
+    def _wake_from_thread(self) -> None:
+        self._call_on_loop(self._wake)
+
+    def _call_on_loop(self, function: Callable[[], object]) -> None:
+        with suppress(RuntimeError):  # the loop is closed, and the actor has stopped with it
+            self.cell.system.loop.call_soon_threadsafe(function)
+
+    def _report_on_loop(self, report: Callable[[Q], object], lost: Q) -> None:
+        """Let the event loop report a lost message. If the loop is closed, do it on this thread."""
+        system = self.cell.system
         try:
-            self.cell.system.loop.call_soon_threadsafe(function, *args)
-        except RuntimeError:  # the loop is closed: only this thread is left
-            for item in args:
-                cell = self.cell
-                cell.system.dead_letter(item.message, cell.full_path, "its event loop is closed")
+            system.loop.call_soon_threadsafe(report, lost)
+        except RuntimeError:
+            system.dead_letter(lost.message, self.cell.full_path, "its event loop is closed")
 
-    # ------------------------------------------------------------ out
+    # ------------------------------------------------------------ taking out
 
-    def popleft(self) -> Any:
-        """Return the next item; if there is none after all, one that does nothing."""
+    def popleft(self) -> object:
+        """Return the next item. If there is none after all, return one that does nothing."""
         if self.items:
             return self.items.popleft()
-        fifo: Any = self.inbox
-        if self.is_fifo and not self._behind and fifo is not None and fifo.items:
-            taken = fifo.items.popleft()
+        fifo = self._fifo
+        if fifo is not None and fifo.items and not self._barriers:
+            item = fifo.items.popleft()  # the shortcut of `_take_from_inbox`: it needs no envelope
             if self.blocked:
-                self._admit()
-            return taken
-        envelope = self._take()
+                self._admit_blocked()
+            return item
+        envelope = self._take_from_inbox()
         if envelope is not None:
-            self._admit()
+            self._admit_blocked()
             return envelope
-        if not self.items and not self._resting:
-            self._release()
+        if not self.items and not self._awaits_retry:
+            self._release_barriers()
         if self.items:
             return self.items.popleft()
-        if self._ending is not None and not self._resting:
-            ending, self._ending = self._ending, None
-            return ending
+        stop = self._graceful_stop
+        if stop is not None and not self._awaits_retry:
+            self._graceful_stop = None
+            return stop
         return PROBE
 
-    def take_chosen(self, envelope: MessageEnvelope) -> Any:
-        """Take out the item that a scheduler chose from `candidates`."""
-        inbox: Any = self.inbox
-        inbox.remove(envelope)
-        self._gone(envelope)
-        self._admit()
-        return envelope
-
-    def _take(self) -> MessageEnvelope | None:
-        if self.inbox is None or self._resting:
+    def _take_from_inbox(self) -> MessageEnvelope | None:
+        if self.inbox is None or self._awaits_retry:
             return None
         try:
             with self._lock:
-                taken = self.inbox.take()
-                if self._behind and taken is not None:
-                    self._gone(taken)
-        except Exception:
-            # A broker that is out of reach must not end the actor.
-            cell = self.cell
-            text = "the mailbox of %s failed; the next attempt follows soon"
-            cell.system.log.exception(text, cell.full_path)
-            self._resting = True
-            cell.system.world.call_later(_REST, self._rested, f"mailbox of {cell.ref.path}")
+                item = self.inbox.take()
+                if self._barriers and item is not None:
+                    self._barriers.message_left(item)
+        except Exception as error:  # a broker that is out of reach must not end the actor
+            self._retry_later(error)
             return None
-        return None if taken is None else self._enveloped(taken)
+        return None if item is None else self._enveloped(item)
 
-    def _enveloped(self, item: Queued) -> MessageEnvelope:
-        """Put an item into an envelope if it has none: it came from a broker, say."""
-        if type(item) is MessageEnvelope:
-            return item
-        # Only in a FIFO do messages wait bare.
-        message, reply = unpack_item(item) if self.is_fifo else (item.message, None)
-        return in_envelope(self.cell, message, reply)
+    def _retry_later(self, error: Exception) -> None:
+        cell = self.cell
+        text = "the mailbox of %s failed; the next attempt follows soon"
+        cell.system.log.error(text, cell.full_path, exc_info=error)
+        self._awaits_retry = True
+        cell.system.world.call_later(_RETRY_DELAY, self._retry, f"mailbox of {cell.ref.path}")
 
-    def _rested(self) -> None:
-        self._resting = False
+    def _retry(self) -> None:
+        self._awaits_retry = False
         self._wake()
 
-    def _admit(self) -> None:
-        """Put in the messages that wait for room, in order; then deliver the items that are due."""
-        while self.inbox is not None and self.blocked:
-            envelope, waiting = self.blocked[0]
-            if _has_given_up(envelope, waiting):
-                self._gone(envelope)
-            elif (
-                not (self.is_fifo and envelope.is_simple) and envelope.reason_to_skip() is not None
-            ):
-                self._gone(envelope)
-                self._refuse(envelope)
-                settle(waiting)
-            else:
-                try:
-                    with self._lock:
-                        refused = self._put_in(self.inbox, envelope)
-                except Exception as failed:
-                    self.blocked.popleft()
-                    self._gone(envelope)
-                    self._failed(envelope, failed)
-                    if waiting is not None:
-                        waiting.set_exception(failed)
-                    continue
-                if type(refused) is Full:
-                    break
-                if refused is not None:
-                    self._drop(refused)
-                self._wake()
-                settle(waiting)
-            self.blocked.popleft()
-        if self._behind:
-            self._release()
+    def _enveloped(self, item: Queued) -> MessageEnvelope:
+        """Put an item of the inbox into an envelope, if it has none."""
+        if type(item) is MessageEnvelope:
+            return item
+        if self.is_fifo:  # only there do messages wait bare
+            message, reply = unpack_item(item)
+            return in_envelope(self.cell, message, reply)
+        return in_envelope(self.cell, item.message, None)  # the inbox's own, as from a broker
 
-    def take_matching(self, wanted: Callable[[Any], bool], room: int | None) -> list[Any]:
-        """Take out those messages that are *wanted*, in order, also of senders that wait for room.
+    def take_chosen(self, envelope: MessageEnvelope) -> MessageEnvelope:
+        """Take out the message that the simulator has chosen from the inbox's `candidates`."""
+        inbox = cast("FifoInbox | PriorityInbox", self.inbox)  # only these have candidates
+        inbox.remove(envelope)
+        self._barriers.message_left(envelope)
+        self._admit_blocked()
+        return envelope
 
-        There are at most *room* of them; None means any number.
+    def take_matching(
+        self, matches: Callable[[object], bool], limit: int | None
+    ) -> list[MessageEnvelope]:
+        """Take out the users' messages that match, in order, also those of blocked senders.
+
+        It takes at most *limit* of them; None means any number.
         """
-        taken: list[Any] = []
+        taken: list[MessageEnvelope] = []
 
-        def take(item: Any) -> bool:
-            if (room is not None and len(taken) >= room) or not wanted(item):
+        def take(item: Queued) -> bool:
+            has_enough = limit is not None and len(taken) >= limit
+            if has_enough or not matches(item):
                 return False
             taken.append(self._enveloped(item))
-            self._gone(item)
+            self._barriers.message_left(item)
             return True
 
         for item in list(self.items):
@@ -570,93 +638,73 @@ class MessageQueue:
         if self.inbox is not None:
             with self._lock:
                 self.inbox.sweep(take)
-        for entry in list(self.blocked):
-            envelope, waiting = entry
-            if not _has_given_up(envelope, waiting) and take(envelope):
-                self.blocked.remove(entry)
-                settle(waiting)
-        self._admit()
+        for sender in list(self.blocked):
+            if not sender.has_left() and take(sender.envelope):
+                self.blocked.remove(sender)
+                settle(sender.room)
+        self._admit_blocked()
         return taken
 
-    # ------------------------------------------------------------ the rest
+    # ------------------------------------------------------------ the end
 
-    @property
-    def waiting(self) -> int:
-        """How many messages wait in the inbox."""
-        inbox: Any = self.inbox
-        return 0 if inbox is None or self._resting else len(inbox.items if self.is_fifo else inbox)
-
-    @property
-    def is_clear(self) -> bool:
-        """Whether nothing waits in front of a message that comes now."""
-        if self.items or self._ending is not None or self._resting:
-            return False
-        return self.inbox is None or not (self.inbox.is_elsewhere or len(self.inbox))
-
-    def __len__(self) -> int:
-        ending = self._ending is not None and not self._resting
-        return len(self.items) + self.waiting + ending
-
-    def leftovers(self) -> list[Any]:
-        """Take out everything, for good: the actor stops."""
+    def close(self) -> list[object]:
+        """Take out everything, because the actor stops. The caller refuses the items."""
         items = list(self.items)
         self.items.clear()
-        self._ending = None  # the caller stops the actor
+        self._graceful_stop = None
         inbox = self.inbox
         if inbox is not None:
             with self._lock:
                 self.inbox = None
-                items += [self._enveloped(each) for each in self._given_up(inbox)]
-                items += [barrier.item for barrier in self._behind]
-                self._behind.clear()
-        blocked, self.blocked = self.blocked, deque()
-        for envelope, waiting in blocked:
-            if waiting is None:
-                items.append(envelope)
-            elif not waiting.done():
-                if self.configuration.activation is not None:
-                    items.append(envelope)  # the host keeps it for the next incarnation
-                    waiting.set_result(None)
-                    continue
-                stopped = stopped_error(self.cell, envelope.message)
-                emit_dropped(envelope, stopped)
-                waiting.set_exception(stopped)
-        late, self._late = self._late, []
-        return items + late
+                self._fifo = None
+                items += [self._enveloped(item) for item in self._close_inbox(inbox)]
+                items += self._barriers.take_all()
+        items += self._end_blocked()
+        items += self._after_stop
+        self._after_stop = []
+        return items
 
-    def _given_up(self, inbox: Inbox) -> list[Queued]:
-        """Ask an inbox for what is left, a few times if it fails."""
-        left: list[Queued] = []
-        for _ in range(_ATTEMPTS):
+    def _close_inbox(self, inbox: Inbox) -> list[Queued]:
+        """Ask an inbox for what is left in it, a few times if it fails."""
+        remaining: list[Queued] = []
+        for _ in range(_CLOSE_ATTEMPTS):
             try:
                 for item in inbox.close():
-                    left.append(item)  # noqa: PERF402 - what came before it failed is kept
+                    remaining.append(item)  # noqa: PERF402 - what came before a failure is kept
             except Exception:
                 path = self.cell.full_path
                 self.cell.system.log.exception("the mailbox of %s failed to close", path)
             else:
                 break
-        return left
+        return remaining
+
+    def _end_blocked(self) -> list[MessageEnvelope]:
+        """End the waits of blocked tells. Return the messages that are left to refuse."""
+        envelopes: list[MessageEnvelope] = []
+        for sender in self.blocked.take_all():
+            envelope = sender.envelope
+            if sender.room is None:
+                envelopes.append(envelope)
+            elif sender.room.done():
+                continue
+            elif self.configuration.activation is not None:
+                envelopes.append(envelope)  # the next incarnation gets it, so the tell succeeds
+                sender.room.set_result(None)
+            else:
+                error = stopped_error(self.cell, envelope.message)
+                emit_dropped(envelope, error)
+                sender.room.set_exception(error)
+        return envelopes
 
 
-CellMailbox: TypeAlias = "deque[object] | MessageQueue | ClosedMailbox"
-"""The mailbox of a plain actor, of an actor with settings, or of one that stops."""
-
-_MANY: Final = 64
-"""Above this number of blocked senders, those are looked for that have given up."""
-
-_SWEPT_FOR_EACH: Final = 32
-"""Waiting messages that are looked at, on average, for each that finds no room."""
-
-_ATTEMPTS: Final = 3
-"""How often an inbox is asked for the messages left in it, if that fails."""
+def _waits_for_messages(item: object) -> bool:
+    message, _reply = unpack_item(item)
+    return isinstance(message, SystemMessage) and message.waits_for_messages
 
 
 def inbox_at_server(cell: Cell) -> Inbox | None:
     """Return the inbox of an actor if its messages wait at a server; else None."""
     inbox = None if cell.configuration is None else cell.configuration.inbox
-    return inbox if inbox is not None and inbox.is_elsewhere else None
-
-
-def _has_given_up(envelope: MessageEnvelope, waiting: Any) -> bool:
-    return bool(envelope.reply.done() if waiting is None else waiting.done())
+    if inbox is not None and inbox.is_elsewhere:
+        return inbox
+    return None

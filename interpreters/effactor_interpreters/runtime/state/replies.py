@@ -21,6 +21,7 @@ from effactor_interpreters.runtime.turns.turn import Pause
 if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable, Generator
+    from contextvars import Context
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class WaitReason(str):
-    """Stands for a message where an actor waits for something else of another."""
+    """What somebody waits for from an actor, if not for a reply. It replaces the message."""
 
     __slots__ = ()
 
@@ -57,9 +58,9 @@ class Link(Protocol):
     """An ask that is waited for, as one link of a chain of such asks."""
 
     target: Cell
-    message: Any
-    # The last actor of the chain when it was last followed, and the number of asks that had been
-    # settled by then: another number, and it says nothing.
+    message: object
+    # A cache of the search for deadlocks: the last actor of the chain, and `system.settled` when it
+    # was found. It is valid only while no further ask has been settled.
     end: tuple[Cell, int] | None
 
 
@@ -68,13 +69,13 @@ class Wait(Pause):
 
     __slots__ = ("end", "error", "message", "target", "timer", "value")
 
-    def __init__(self, target: Cell | None, message: Any) -> None:
+    def __init__(self, target: Cell | None, message: object) -> None:
         self.cell = None
         self.target: Cell | None = target
-        self.message: Any = message
+        self.message: object = message
         self.timer: Timer | None = None
         self.end: tuple[Cell, int] | None = None
-        self.value: Any = None
+        self.value: object = None
         self.error: BaseException | None = None
         self.finished = False
 
@@ -82,7 +83,7 @@ class Wait(Pause):
         """Tell whether it is settled."""
         return self.finished
 
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Settle with a reply."""
         self.value = value
         self._finish()
@@ -102,17 +103,18 @@ class Wait(Pause):
             self.cell.resume()
 
     @override
-    def cancel(self, msg: Any = None) -> bool:
+    def cancel(self, msg: object = None) -> bool:
         """Settle by raising CancelledError in the waiting handler."""
         if self.finished:
             return False
-        self.set_exception(CancelledError() if msg is None else CancelledError(msg))
+        error = CancelledError() if msg is None else CancelledError(msg)
+        self.set_exception(error)
         if self.target is not None:
             self.target.system.world.asker_left(self.target)
         return True
 
     def link(self) -> Link | None:
-        """Return the ask without whose reply the waiter can never go on, if there is one."""
+        """Return the ask without whose reply the waiter can never continue, if there is one."""
         if self.target is None or self.timer is not None or self.finished:
             return None
         return cast("Link", self)
@@ -135,8 +137,8 @@ class ProgramWait(Wait):
         fiber.on_end = self.set_result
 
     @override
-    def cancel(self, msg: Any = None) -> bool:
-        """Interrupt the program; the wait ends when its finalisers have run."""
+    def cancel(self, msg: object = None) -> bool:
+        """Interrupt the program; the wait ends when its finalizers have run."""
         if self.finished:
             return False
         self.fiber.interrupt()
@@ -145,9 +147,9 @@ class ProgramWait(Wait):
     @override
     def link(self) -> Link | None:
         """Return the ask that the program waits for."""
-        link = getattr(self.fiber.pending, "link", None)
-        found: Link | None = None if link is None else link()
-        return found
+        # A fiber may wait for anything, and only the waits for actors have this method.
+        get_link: Callable[[], Link | None] | None = getattr(self.fiber.pending, "link", None)
+        return None if get_link is None else get_link()
 
     @override
     def describe(self) -> str:
@@ -169,9 +171,11 @@ def wait_for(wait: Wait) -> Generator[Wait, None, Any]:
     return wait.value
 
 
-async def outcome(reply: Any) -> Any:
-    """Wait in a coroutine for a reply, whatever kind it is."""
-    return await (wait_for(reply) if isinstance(reply, Wait) else reply)
+async def outcome(reply: Reply) -> Any:
+    """Wait in a coroutine for a reply that `new_reply` has made for it."""
+    if isinstance(reply, Wait):
+        return await wait_for(reply)
+    return await cast("Future[object]", reply)  # only programs get the third kind
 
 
 class FiberWait:
@@ -179,10 +183,10 @@ class FiberWait:
 
     __slots__ = ("end", "fiber", "message", "target", "timer")
 
-    def __init__(self, fiber: Fiber, target: Cell, message: Any) -> None:
+    def __init__(self, fiber: Fiber, target: Cell, message: object) -> None:
         self.fiber: Fiber | None = fiber
         self.target: Cell = target
-        self.message: Any = message
+        self.message: object = message
         self.timer: Timer | None = None
         self.end: tuple[Cell, int] | None = None
 
@@ -196,13 +200,15 @@ class FiberWait:
         return self.fiber is None
 
     def _take(self) -> Fiber | None:
-        fiber, self.fiber = self.fiber, None
+        """End the wait, and return the fiber; None if the wait has ended before."""
+        fiber = self.fiber
+        self.fiber = None
         self.target.system.settled += 1
         if self.timer is not None:
             self.timer.cancel()
         return fiber
 
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Settle with a reply."""
         fiber = self._take()
         if fiber is not None:
@@ -220,9 +226,11 @@ class FiberWait:
         if fiber is not None:
             fiber.resume_failed(as_failure(self.target, self.message, error))
 
-    def cancel(self, msg: Any = None) -> bool:
-        """Withdraw."""
-        return self.fiber is not None and self.cancel_wait()
+    def cancel(self, msg: object = None) -> bool:
+        """Stop waiting, as `Future.cancel` does; return whether it was still waiting."""
+        if self.fiber is None:
+            return False
+        return self.cancel_wait()
 
     def cancel_wait(self) -> bool:
         """Forget the fiber: it no longer wants the reply."""
@@ -231,8 +239,10 @@ class FiberWait:
         return True
 
     def link(self) -> Link | None:
-        """Return the ask without whose reply the program can never go on, if it is one."""
-        return None if self.timer is not None or self.fiber is None else self
+        """Return the ask without whose reply the program can never continue, if it is one."""
+        if self.timer is not None or self.fiber is None:
+            return None
+        return self
 
     def describe(self) -> str:
         """Say what is waited for."""
@@ -265,7 +275,7 @@ Waiting: TypeAlias = "Wait | FiberWait | Future[Any]"
 """The reply object of a handler, of a program, or of a task outside of actors."""
 
 
-def subject(about: Any) -> str:
+def subject(about: object) -> str:
     """Say what an actor waits for from another: the reply to a message, or a `WaitReason`."""
     return about if isinstance(about, WaitReason) else type(about).__name__
 
@@ -273,9 +283,12 @@ def subject(about: Any) -> str:
 def redirect(reply: Reply, target: Cell) -> None:
     """Let a sender wait for another actor than the one it asked, which has taken its place."""
     if isinstance(reply, Wait | FiberWait):
-        reply.target, reply.end = target, None
-    elif (moved := getattr(reply, "redirect", None)) is not None:
-        moved(target)
+        reply.target = target
+        reply.end = None
+        return
+    redirect_itself = getattr(reply, "redirect", None)  # a future has none, and needs none
+    if redirect_itself is not None:
+        redirect_itself(target)
 
 
 def time_limit_of(reply: Reply | None) -> float | None:
@@ -284,7 +297,7 @@ def time_limit_of(reply: Reply | None) -> float | None:
     return limit
 
 
-def settle(reply: Reply | None, value: Any = None) -> None:
+def settle(reply: Reply | None, value: object = None) -> None:
     """Settle *reply* with a value, if somebody still waits for it."""
     if reply is not None and not reply.done():
         reply.set_result(value)
@@ -299,10 +312,12 @@ def reject(reply: Reply, error: BaseException) -> None:
 def handler_failed(reply: Reply, error: BaseException) -> None:
     """Settle *reply* with what a handler raised, if somebody still waits for it."""
     if not reply.done():
-        getattr(reply, "handler_failed", reply.set_exception)(error)
+        # A future does not distinguish the handler's errors from those of the runtime.
+        fail = getattr(reply, "handler_failed", reply.set_exception)
+        fail(error)
 
 
-def handler_ended(cell: Cell, message: Any, reply: Reply | None, why: str) -> None:
+def handler_ended(cell: Cell, message: object, reply: Reply | None, why: str) -> None:
     """Settle *reply*, if somebody waits for it: the handler of its message was ended."""
     if reply is not None and not reply.done():
         reply.set_exception(ActorStopped(cell.full_path, message, why, delivered=True))
@@ -329,11 +344,11 @@ class Callback:
 @final
 @dataclass(eq=False, repr=False, slots=True)
 class EndCallback:
-    """Calls a function of a library that has taken an actor for a task, when the actor ends."""
+    """A callback of `add_done_callback`, from a library that treats a cell as an asyncio task."""
 
     cell: Cell
     function: Callable[[Any], object]
-    context: Any
+    context: Context | None
 
     def done(self) -> bool:
         """Tell whether it is of no interest any more."""
@@ -343,48 +358,59 @@ class EndCallback:
         """Call the function in the loop's next turn, as a task does."""
         self.cell.system.loop.call_soon(self.function, self.cell, context=self.context)
 
+    def set_exception(self, _error: BaseException) -> None:
+        """Do the same as `set_result`: a task calls its callbacks however it ends."""
+        self.set_result(None)
+
 
 @dataclass(eq=False, repr=False, slots=True)
-class _Links:
-    """Takes the place of a reply's timer, if there is more to undo when the reply is settled."""
+class _Cleanup:
+    """Calls a function when a wait is settled, and then cancels the wait's earlier timer.
 
-    _undo: Callable[[], object]
+    It is stored as the wait's `timer`, which is canceled at that moment. So a wait needs no list of
+    callbacks. Like a timer, it also keeps the wait out of the search for deadlocks.
+    """
+
+    _function: Callable[[], object]
     _timer: Timer | None
 
     def cancel(self) -> None:
-        self._undo()
+        self._function()
         if self._timer is not None:
             self._timer.cancel()
 
 
-def when_settled(reply: Any, undo: Any) -> None:
-    """Call *undo* when *reply* is settled."""
+def when_settled(reply: Reply, function: Callable[[], object]) -> None:
+    """Call *function* when *reply* is settled."""
     if isinstance(reply, Wait | FiberWait):
-        reply.timer = _Links(undo, reply.timer)
+        reply.timer = _Cleanup(function, reply.timer)
     else:
-        future: Future[Any] = reply
-        future.add_done_callback(lambda _: undo())
+        # The other replies that senders wait for have this method of a future.
+        cast("Future[object]", reply).add_done_callback(lambda _: function())
 
 
 def new_reply(
     cell: Cell,
-    message: Any,
+    message: object,
     fiber: Fiber | None,
-    for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait,
-    for_handler: Callable[[Cell, Any], Any] = Wait,
-) -> Any:
-    """Make what somebody waits for: a program, which begins to wait, or the coroutine that runs.
+    for_program: Callable[[Fiber, Cell, object], FiberWait] = FiberWait,
+    for_handler: Callable[[Cell, object], Wait] = Wait,
+) -> Waiting:
+    """Make the reply object for the program of *fiber*, or else for the coroutine that runs.
 
-    *message* may be a `WaitReason`. *for_program* and *for_handler* make it, if one of these waits.
+    A program begins to wait at once. *message* may be a `WaitReason`. *for_program* and
+    *for_handler* make the object if a program or a handler waits; a task gets a future.
     """
     if fiber is not None:
         reply = for_program(fiber, cell, message)
-        # Before the message is sent: its refusal may settle the reply at once.
+        # It must wait before the message is sent, because a refusal settles the reply at once.
         fiber.wait(reply)
         return reply
-    if cell.system.current_cell() is not None:
+    system = cell.system
+    if system.current_cell() is not None:
         return for_handler(cell, message)
-    if cell.system.world.inline or type(message) is WaitReason:
-        return cell.system.loop.create_future()
+    if system.world.inline or type(message) is WaitReason:
+        future: Future[Any] = system.loop.create_future()
+        return future
     # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
-    return cell.system.world.new_reply_future(cell)
+    return system.world.new_reply_future(cell)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from effactor.actors._supervision import SupervisorStrategy
+    from effactor.schedules._schedule import Schedule
     from effactor_interpreters.runtime.state.world import World
 
 
@@ -15,9 +16,10 @@ class Restarts:
 
     def __init__(self) -> None:
         self._times: deque[float] = deque()
-        self._began: float = 0.0
-        self._schedule: Any = None
-        self._state: Any = None
+        # The back-off that is in use, when it began, and its state.
+        self._schedule: Schedule[Any] | None = None
+        self._schedule_began: float = 0.0
+        self._schedule_state: object = None
 
     def next(self, world: World, strategy: SupervisorStrategy, error: BaseException) -> float | str:
         """Count a restart because of *error*; the world gives the time, and a random number.
@@ -25,23 +27,28 @@ class Restarts:
         Returns:
             Seconds to wait before it; or why there must be none, in words.
         """
-        now, times = world.clock(), self._times
+        now = world.clock()
+        times = self._times
         while times and now - times[0] > strategy.within_seconds:
             times.popleft()
         limit = strategy.max_restarts
         if limit is not None and len(times) >= limit:
             return f"stopped after more than {limit} restarts in {strategy.within_seconds:g} s"
-        schedule, delay = strategy.backoff, 0.0
+        delay = 0.0
+        schedule = strategy.backoff
         if schedule is not None:
             if not times or schedule != self._schedule:
-                self._began, self._schedule, self._state = now, schedule, schedule.begin()
+                self._schedule = schedule
+                self._schedule_began = now
+                self._schedule_state = schedule.begin()
             chance = world.random.random() if schedule.needs_chance else 0.0
-            decision = schedule.decide(self._state, error, now - self._began, chance)
+            elapsed = now - self._schedule_began
+            decision = schedule.decide(self._schedule_state, error, elapsed, chance)
             if decision is None:
                 return f"stopped because the back-off {schedule!r} allows no more restarts"
-            delay, self._state = decision
-        # The moment of the restart, not of the failure: a delay longer than the window
-        # would make every failure the first.
+            delay, self._schedule_state = decision
+        # The time of the restart counts, and not that of the failure. Otherwise, with a delay that
+        # is longer than the window, every failure would be the first.
         times.append(now + delay)
         while len(times) > (limit or 1):
             times.popleft()  # without a limit the latest is enough

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from asyncio import CancelledError
 from contextlib import contextmanager, suppress
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from typing_extensions import override
@@ -29,7 +29,7 @@ Sender: TypeAlias = "Cell | Run"
 
 
 class FiberOwner:
-    """What all have in common that run programs in a system: actors, and runs."""
+    """The base of `Cell` and `Run`: what a fiber needs from whoever runs its program."""
 
     __slots__ = ()
 
@@ -52,7 +52,7 @@ class FiberOwner:
         return self.system.coordination
 
     def wake(self, fiber: Fiber) -> None:
-        """Let the fiber go on soon."""
+        """Resume the fiber soon."""
         self.system.make_ready(fiber)
 
     def clock(self) -> float:
@@ -81,7 +81,7 @@ class Run(FiberOwner):
         self.program: Program[Any, Any, Any] = program
         self.fiber: Fiber = system.new_fiber(system.table, self)
         self._path: str | None = None
-        self._variables: Any = None
+        self._variables: Context | None = None  # those of its caller, from its first wait on
 
     @property
     def path(self) -> str:
@@ -101,13 +101,14 @@ class Run(FiberOwner):
         return ActorRef(self.path, 0, Unbound(self.path))
 
     def begin(self) -> Exit[Any, Any] | None:
-        """Run until the program ends or waits; then there is no exit yet."""
+        """Run the program until it ends or waits; return its exit, or None if it waits."""
         system = self.system
-        outer, system.running = system.running, self
+        previous = system.running
+        system.running = self
         try:
             return self.fiber.start(self.program)
         finally:
-            system.running = outer
+            system.running = previous
 
     async def end(self) -> Exit[Any, Any]:
         """Wait for the program's end, as `end_of` does."""
@@ -120,51 +121,53 @@ class Run(FiberOwner):
 
     # ------------------------------------------------------------ owner of the fiber
 
-    # It handles no messages.
+    # As a `Sender` it needs these fields of a cell. It handles no messages, so they are None.
     extras_if_made: None = None
     time_limit: None = None
 
     def run_fiber(self, fiber: Fiber) -> None:
-        """Let the fiber go on now."""
+        """Resume the fiber now."""
         system = self.system
-        outer, system.running = system.running, self
+        previous = system.running
+        system.running = self
         try:
             if self._variables is None:
                 fiber.turn()
             else:
                 self._variables.run(fiber.turn)
         finally:
-            system.running = outer
+            system.running = previous
 
 
 @contextmanager
-def acting(owner: Cell) -> Generator[None, None, None]:
+def acting(owner: Sender) -> Generator[None, None, None]:
     """Act as an actor within the `with` block: messages and timers are its own."""
     system = owner.system
-    outer, system.running = system.running, owner
+    previous = system.running
+    system.running = owner
     try:
         yield
     finally:
-        system.running = outer
+        system.running = previous
 
 
 async def end_of(fiber: Fiber) -> Exit[Any, Any]:
-    """Wait for the end of a program that runs; cancelling this interrupts it.
+    """Wait for the end of a program that runs; canceling this interrupts it.
 
     Raises:
-        CancelledError: After a cancellation, once the finalisers have run.
+        CancelledError: After a cancellation, once the finalizers have run.
     """
     try:
-        return await _its_end(fiber)
+        return await _future_of_end(fiber)
     except CancelledError:
         fiber.interrupt()
         while fiber.outcome is None:
-            with suppress(CancelledError):  # a second one does not shorten the finalisers
-                await _its_end(fiber)
+            with suppress(CancelledError):  # a second one does not shorten the finalizers
+                await _future_of_end(fiber)
         raise
 
 
-def _its_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
+def _future_of_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
     future: asyncio.Future[Exit[Any, Any]] = fiber.owner.system.loop.create_future()
 
     def ended(outcome: Exit[Any, Any]) -> None:
@@ -176,8 +179,12 @@ def _its_end(fiber: Fiber) -> asyncio.Future[Exit[Any, Any]]:
 
 
 def actor_of(fiber: Fiber, operation: str, instead: str) -> Cell:
-    """Return the actor that performs an operation for actors only."""
-    cell: Cell | None = getattr(fiber.owner, "front", None)
+    """Return the actor that runs a fiber, for an operation that only actors may perform.
+
+    Raises:
+        RuntimeError: If a run owns the fiber. *instead* ends the text, with what to write.
+    """
+    cell: Cell | None = getattr(fiber.owner, "front", None)  # a run has none
     if cell is None:
         raise RuntimeError(f"{operation}: {fiber.owner.full_path} is not an actor and {instead}")
     return cell

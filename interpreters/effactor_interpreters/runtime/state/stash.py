@@ -1,8 +1,13 @@
-"""Take messages out of a mailbox that stays open: expired, abandoned or stashed ones."""
+"""The stash: messages that a handler has set aside, until `unstash_all` puts them back.
+
+`stash()` only marks the message that is being handled. The driver calls `stash_message` when the
+handler has ended, because only the driver has the message's reply object.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._ref import binding_of
 from effactor.programs._stash_and_become import Stash, UnstashAll
@@ -18,10 +23,12 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.mailbox import CellMailbox
+    from effactor_interpreters.runtime.state.replies import Reply
 
 
-def _stash(_operation: Any, fiber: Fiber) -> None:
-    """Mark the message that is being handled; it is kept when its program has ended."""
+def _stash(_operation: object, fiber: Fiber) -> None:
+    """Mark the message that is being handled; it is stashed when its program has ended."""
     owner = fiber.owner
     if getattr(owner, "handling", NO_MESSAGE) is NO_MESSAGE:
         raise RuntimeError(
@@ -29,13 +36,13 @@ def _stash(_operation: Any, fiber: Fiber) -> None:
             "program that a message handler returns, not in a hook such as on_started or in "
             "run_free; in an `async def` handler, write `return stash()`"
         )
-    actor: Any = owner
-    if inbox_at_server(actor.front) is not None:
+    front = cast("Cell", owner).front  # only a cell handles messages
+    if inbox_at_server(front) is not None:
         raise RuntimeError(
             f"stash: the mailbox of {owner.full_path} is at a server, which delivers the next "
             "message only after this one; keep the message in the actor's state instead"
         )
-    if getattr(binding_of(actor.front.ref), "is_elsewhere", False):
+    if getattr(binding_of(front.ref), "is_elsewhere", False):
         raise RuntimeError(
             f"stash: {owner.full_path} runs on a host, and its mailbox is at home; keep the "
             "message in the actor's state instead"
@@ -43,7 +50,7 @@ def _stash(_operation: Any, fiber: Fiber) -> None:
     owner.handling = STASHED
 
 
-def _unstash_all(_operation: Any, fiber: Fiber) -> int:
+def _unstash_all(_operation: object, fiber: Fiber) -> int:
     """Put back what was set aside, and return how many messages that were."""
     instead = (
         "has no mailbox; return unstash_all() from a handler of the actor that stashed the messages"
@@ -55,10 +62,10 @@ STASHING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     Stash: _stash,
     UnstashAll: _unstash_all,
 }
-"""What the operations do."""
+"""What the two operations do in a program."""
 
 
-def stash_message(cell: Cell, message: Any, reply: Any) -> None:
+def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
     """Set a message aside, with its reply."""
     item = item_of(message, reply)
     cell = cell.front
@@ -70,13 +77,19 @@ def stash_message(cell: Cell, message: Any, reply: Any) -> None:
         cell.refuse(item)
 
 
-def take_stashed(cell: Cell) -> list[Any]:
-    """Take out the stashed items, in order, except asks whose senders have given up."""
+def take_stashed(cell: Cell) -> list[object]:
+    """Take out the stashed items, in order, except asks whose senders have left."""
     extras = cell.extras_if_made
     if extras is None or not extras.stashed:
         return []
-    items, extras.stashed = extras.stashed, []
-    return [item for item in items if (reply := unpack_item(item)[1]) is None or not reply.done()]
+    stashed = extras.stashed
+    extras.stashed = []
+    items: list[object] = []
+    for item in stashed:
+        _message, reply = unpack_item(item)
+        if reply is None or not reply.done():
+            items.append(item)
+    return items
 
 
 def unstash_all(cell: Cell) -> int:
@@ -88,17 +101,26 @@ def unstash_all(cell: Cell) -> int:
     return len(items)
 
 
-def take_user_messages(cell: Cell) -> list[Any]:
-    """Take out the messages that wait for an actor, first those that were set aside.
+def take_user_messages(cell: Cell) -> list[object]:
+    """Take out the messages that wait for an actor, the stashed ones first.
 
-    What is the runtime's own stays.
+    System messages stay in the mailbox.
     """
-    mailbox: Any = cell.mailbox
+    stashed = take_stashed(cell)
+    mailbox = cast("CellMailbox | None", cell.mailbox)
     if type(mailbox) is MessageQueue:
-        return take_stashed(cell) + mailbox.take_matching(lambda _: True, None)
-    items = list(mailbox or ())
-    messages = [item for item in items if not isinstance(unpack_item(item)[0], SystemMessage)]
-    if messages:
+        return [*stashed, *mailbox.take_matching(lambda _: True, None)]
+    if not isinstance(mailbox, deque):
+        return stashed
+    user_items: list[object] = []
+    system_items: list[object] = []
+    for item in mailbox:
+        message, _reply = unpack_item(item)
+        if isinstance(message, SystemMessage):
+            system_items.append(item)
+        else:
+            user_items.append(item)
+    if user_items:
         mailbox.clear()
-        mailbox.extend(item for item in items if isinstance(unpack_item(item)[0], SystemMessage))
-    return take_stashed(cell) + messages
+        mailbox.extend(system_items)
+    return stashed + user_items

@@ -45,7 +45,7 @@ from effactor_interpreters.fibers.operation_spans import with_spans
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import (
     DeadLetter,
-    DeadLetterRoom,
+    DeadLetterLimit,
     LostMessages,
 )
 from effactor_interpreters.runtime.state.loop_checks import another_loop, no_loop_here
@@ -205,7 +205,7 @@ class System:
 
         # Dead letters and listeners.
         self.dead_letters: deque[DeadLetter] = deque(maxlen=dead_letters)
-        self._dead_letter_room = DeadLetterRoom(dead_letters, dead_letter_bytes)
+        self._dead_letter_limit = DeadLetterLimit(dead_letters, dead_letter_bytes)
         self.lost_messages: LostMessages = LostMessages()
         self.observed: bool = False  # whether somebody listens to events
         self.traced: bool = False  # whether all messages travel in envelopes
@@ -404,7 +404,7 @@ class System:
         self.world.record_dead_letter(message, target, lost)
         dead_letter = DeadLetter(message, target, reason)
         if is_kept:
-            self._dead_letter_room.put(self.dead_letters, dead_letter)
+            self._dead_letter_limit.put(self.dead_letters, dead_letter)
         if self.observed and DeadLettered in self.events.wanted:
             path = target.removeprefix(f"/{self.name}")
             now = 0.0 if self.loop is None else self.loop.time()

@@ -1,7 +1,7 @@
 """System messages: start, stop, failure and restart, which the runtime puts into mailboxes.
 
 They travel like users' messages. So the mailbox decides the order of both, and the simulator
-explores it. What each one does stands in `system.reactions`.
+explores it. `Wiring.reactions` maps each of them to the function that handles it.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ class SystemMessage:
     carries_message: bool = False
 
     @property
-    def about(self) -> Any:
-        """The message that is being handled: this object, if a subclass says nothing else."""
+    def about(self) -> object:
+        """The message that errors, events and handlers see. By default it is this object."""
         return self
 
 
@@ -58,7 +58,7 @@ class StopRequest(SystemMessage):
 
     mode: HowToStop  # how much to finish first
     by: str  # path of the actor that requested it, or "" for code outside of actors
-    why: str = ""  # in words, if `by` is not all
+    why: str = ""  # the reason in words, if there is more to say than who requested it
 
     @property
     def reason(self) -> str:
@@ -72,7 +72,10 @@ class StopRequest(SystemMessage):
 
 @final
 class EndWork(StopRequest):
-    """End what the actor handles, and refuse what waits; it stops later, when it is its turn."""
+    """Ends an actor's handler and refuses its waiting messages, but does not stop the actor.
+
+    An urgent shutdown sends it first, and then stops the actors in order.
+    """
 
 
 def stop_of_interrupted_spawn() -> StopRequest:
@@ -89,8 +92,8 @@ class Failure(SystemMessage):
     """
 
     error: BaseException
-    message: Any  # what was being handled; None if it was a child that failed
-    instance: int  # the number of the one that failed
+    message: object  # what was being handled; None if it was a child that failed
+    instance: int  # the number of the instance that failed
 
     def is_over(self, cell: Cell) -> bool:
         """Tell whether the instance that this is about has been replaced."""
@@ -102,7 +105,7 @@ class Failure(SystemMessage):
 
 
 IfRestartFails: TypeAlias = Literal["supervise", "wait", "stop"]
-"""The failure is supervised like any other; the next message tries again; or the actor stops."""
+"""The failure is supervised like any other; or the next message retries; or the actor stops."""
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -129,13 +132,13 @@ PROBE = Probe()
 
 
 class DeathNotice(SystemMessage):
-    """Tells a watcher that an actor has stopped, unless it has taken its watch back."""
+    """Tells a watcher that an actor has stopped, unless the watch was canceled."""
 
     def __init__(self, watcher: Cell, ref: ActorRef[Any], watched: Cell | None) -> None:
         self.watcher: Cell = watcher
         self.ref: ActorRef[Any] = ref  # as it was given to watch
         self.watched: Cell | None = watched
-        self.key: ActorRef[Any] = ref if watched is None else watched.ref
+        self.key: ActorRef[Any] = ref if watched is None else watched.ref  # in `watching`
         self.reason: str = ""  # why the actor stopped, in words
 
     @property
@@ -145,7 +148,7 @@ class DeathNotice(SystemMessage):
 
     @property
     @override
-    def about(self) -> Any:
+    def about(self) -> Terminated:
         return Terminated(self.ref, self.reason)
 
     @property

@@ -17,8 +17,7 @@ NAMELESS: Final = "system"
 class SystemNames:
     """Hands out names; a world has one of these.
 
-    The live world's are the process's, as the logs are, so systems on several threads
-    ask for them.
+    All live systems of a process share one, because they share the log. So it is thread-safe.
     """
 
     def __init__(self) -> None:
@@ -30,12 +29,12 @@ class SystemNames:
         """Name a system, with the lowest free number: `system`, `system-2` and so on."""
         with self._lock:
             for number in count(1):
-                known = self._nameless.get(number)
-                holder = None if known is None else known()
+                weak_holder = self._nameless.get(number)
+                holder = None if weak_holder is None else weak_holder()
                 if holder is None or holder.is_over:
                     self._nameless[number] = ref(system)
                     return NAMELESS if number == 1 else f"{NAMELESS}-{number}"
-        raise AssertionError
+        raise AssertionError  # `count` never ends
 
     def private(self) -> int:
         """Number a private system; no number is given twice."""

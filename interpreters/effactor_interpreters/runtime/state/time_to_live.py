@@ -1,30 +1,38 @@
-"""Fail an ask that has waited in a mailbox for longer than its time to live."""
+"""Fail an ask as soon as it has waited in a mailbox for longer than its time to live.
+
+A tell needs no timer, because nobody waits for it: it is skipped when its turn comes. See
+`MessageEnvelope.reason_to_skip`.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.replies import when_settled
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.replies import Reply
 
 
-def start_expiry_timer(envelope: MessageEnvelope, reply: Any) -> None:
+def start_expiry_timer(envelope: MessageEnvelope, reply: Reply) -> None:
     """Let an ask that begins to wait fail at the end of its time to live, if it still waits."""
-    lives, cell = envelope.time_to_live, envelope.cell
-    if lives is None or envelope.is_limited or reply.done():
+    time_to_live = envelope.time_to_live
+    if time_to_live is None or envelope.has_expiry_timer or reply.done():
         return
+    cell = envelope.cell
 
-    def over() -> None:
-        envelope.is_limited = False
-        waits = envelope.reply is not None and not envelope.is_handled  # or it is on its way
-        if waits and not reply.done():
+    def expire() -> None:
+        envelope.has_expiry_timer = False
+        # Otherwise its handler runs, or its reply is on the way.
+        still_waits = envelope.reply is not None and not envelope.is_handled
+        if still_waits and not reply.done():
             refuse(cell, envelope.message, reply, Refusal(envelope.expired_error()), envelope)
             cell.system.world.asker_left(cell)
 
-    envelope.is_limited = True
-    left = max(0.0, envelope.sent + lives - cell.clock())
+    envelope.has_expiry_timer = True
+    seconds_left = max(0.0, envelope.sent + time_to_live - cell.clock())
     what = f"time to live of {type(envelope.message).__name__} to {cell.ref.path}"
-    when_settled(reply, cell.system.world.call_later(left, over, what).cancel)
+    timer = cell.system.world.call_later(seconds_left, expire, what)
+    when_settled(reply, timer.cancel)

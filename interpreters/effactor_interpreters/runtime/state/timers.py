@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.world import Timer
 
 
+class _SetTimer(NamedTuple):
+    owner: Cell | None
+    handle: Timer
+
+
 class Timers:
-    """The timers of a system that have neither fired nor been cancelled.
+    """The timers of a system that have neither fired nor been canceled.
 
     Each belongs to the actor whose program set it, or to the system if that was a run.
     """
 
     def __init__(self) -> None:
-        self._handles: dict[object, tuple[Cell | None, Timer]] = {}
+        self._handles: dict[object, _SetTimer] = {}
         self.owned: dict[Cell | None, dict[object, None]] = {}  # by owner
 
     def __len__(self) -> int:
@@ -24,24 +29,22 @@ class Timers:
 
     def add(self, timer: object, owner: Cell | None, handle: Timer) -> None:
         """Keep a timer that its user can cancel; *handle* is the world's timer behind it."""
-        self._handles[timer] = (owner, handle)
+        self._handles[timer] = _SetTimer(owner, handle)
         self.owned.setdefault(owner, {})[timer] = None
 
     def remove(self, timer: object) -> bool:
-        """Forget a timer, which never fires from now on; return whether it was kept here."""
-        kept = self._handles.pop(timer, None)
-        if kept is None:
+        """Cancel a timer; return whether it had yet to fire."""
+        entry = self._handles.pop(timer, None)
+        if entry is None:
             return False
-        owner, handle = kept
-        handle.cancel()
-        timers = self.owned[owner]
+        entry.handle.cancel()
+        timers = self.owned[entry.owner]
         del timers[timer]
         if not timers:
-            del self.owned[owner]
+            del self.owned[entry.owner]
         return True
 
     def end(self, owner: Cell | None) -> None:
-        """Forget all timers of *owner*; None means the system."""
-        timers = self.owned.get(owner)
-        for timer in () if timers is None else tuple(timers):
+        """Cancel all timers of *owner*; None means the system."""
+        for timer in tuple(self.owned.get(owner, ())):
             self.remove(timer)

@@ -1,0 +1,78 @@
+"""The signals that `ActorSystem.serve` waits for, and the one that prints a dump.
+
+A process has only one handler for each signal. So this module installs one while any system
+listens, and that handler calls all listeners.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+    from types import FrameType
+
+    from effactor_interpreters.runtime.state.system import System
+
+_DUMP_SIGNAL: Final = getattr(signal, "SIGUSR1", None)  # Windows has none
+_SIGNALS: Final = tuple(filter(None, (signal.SIGTERM, signal.SIGINT, _DUMP_SIGNAL)))
+
+_listeners: Final[list[Callable[[int, FrameType | None], object]]] = []
+# What `signal.signal` has returned: a function, a constant such as `SIG_DFL`, or None.
+_previous_handlers: Final[dict[signal.Signals, Any]] = {}
+
+
+@contextmanager
+def listen_to_signals(system: System, callback: Callable[[str], object]) -> Generator[None]:
+    """Call a function at SIGTERM and SIGINT, in place of what they do; dump at SIGUSR1."""
+    from effactor_interpreters.runtime.system.dump import dump
+
+    if threading.current_thread() is not threading.main_thread():
+        raise RuntimeError(
+            "serve: only the main thread receives signals, but this event loop runs in another "
+            "thread; wait for the signal in the main thread, and await system.shutdown() here"
+        )
+
+    def listener(number: int, frame: FrameType | None) -> None:
+        if number != _DUMP_SIGNAL:
+            system.loop.call_soon_threadsafe(callback, signal.Signals(number).name)
+            return
+        # The dump does not use the loop, which may be blocked, nor `sys.stderr`, which may be in
+        # use. It must not raise: the exception would appear in the code that was interrupted.
+        with suppress(Exception):
+            text = f"{dump(system, frame)}\n"
+            os.write(2, text.encode(errors="replace"))
+
+    if not _listeners:
+        _install_handlers()
+    _listeners.append(listener)
+    try:
+        yield
+    finally:
+        _listeners.remove(listener)
+        if not _listeners:
+            _restore_handlers()
+
+
+def _install_handlers() -> None:
+    # `loop.add_signal_handler` is missing on Windows, and forgets the previous handler.
+    for number in _SIGNALS:
+        _previous_handlers[number] = signal.signal(number, _on_signal)
+
+
+def _restore_handlers() -> None:
+    for number, handler in _previous_handlers.items():
+        signal.signal(number, signal.SIG_DFL if handler is None else handler)
+
+
+def _on_signal(number: int, frame: FrameType | None) -> None:
+    for listener in _listeners:
+        listener(number, frame)
+    if number == _DUMP_SIGNAL:
+        previous = _previous_handlers[signal.Signals(number)]
+        if callable(previous):  # the application has its own use for this signal
+            previous(number, frame)

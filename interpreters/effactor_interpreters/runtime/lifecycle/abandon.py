@@ -1,0 +1,35 @@
+"""End a system that cannot shut down: its event loop is closed or its simulation is over."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from effactor_interpreters.runtime.state.replies import ProgramWait
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.turns.turn import Driver
+
+
+def abandon(system: System, crashed: Iterable[Driver] = ()) -> None:
+    """Close whatever still waits; it performs no effects any more.
+
+    *crashed* are the drivers that `crash` has cut off.
+    """
+    for run in list(system.runs):
+        run.fiber.abandon()
+    drivers = list(crashed)
+    for cell in system.cells.values():
+        drivers += cell.drivers()
+        cell.halt()  # what its handlers raise now concerns no supervisor
+        router = cell.own_router
+        if router is not None:
+            router.cut_off()
+    for driver in drivers:
+        if isinstance(driver.waiting, ProgramWait):
+            driver.waiting.fiber.abandon()
+        with suppress(Exception):  # a handler that is closed may raise anything, or wait again
+            driver.close()

@@ -1,0 +1,185 @@
+"""Restart an actor: end its instance, wait for the back-off, and start a new instance.
+
+All of it runs in the driver of the actor's cell. `supervision.py` decides whether to restart.
+
+An actor whose restart has failed waits for its next message as an `Unstarted`, and then makes
+another attempt. So a database that is away for a moment costs the messages of that moment, and not
+the actor.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, cast, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.actors._actor import Actor
+from effactor.events import Restarted
+from effactor.programs._stash_and_become import stash
+from effactor_interpreters.runtime.lifecycle import stopping
+from effactor_interpreters.runtime.lifecycle.instance import (
+    middlewares_of,
+    new_instance,
+    restore,
+    run_last_hook,
+    stop_children,
+)
+from effactor_interpreters.runtime.state import replies
+from effactor_interpreters.runtime.state.cell_extras import instance_of
+from effactor_interpreters.runtime.state.dead_letters import UNSTARTED
+from effactor_interpreters.runtime.state.envelope import unpack_item, users_message
+from effactor_interpreters.runtime.state.handler_outcomes import as_raised, is_fatal
+from effactor_interpreters.runtime.state.stash import take_user_messages, unstash_all
+from effactor_interpreters.runtime.state.system_messages import Restart
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.turns.current_task import Steps
+
+_FIRST_RETRY_DELAY: Final = 0.1
+_MAX_RETRY_DELAY: Final = 10.0
+"""Seconds from a restart that has failed to the next attempt. The delay doubles each time."""
+
+
+def restart(
+    cell: Cell, error: BaseException, message: object, delay: float
+) -> Steps[BaseException | None]:
+    """Replace the instance; ref, path and mailbox stay.
+
+    The old instance ends at once. The delay, in seconds, is between its end and the constructor of
+    the new one. An actor that is told to stop meanwhile gets no new instance. A graceful stop only
+    ends the delay, because the messages before it must still be handled.
+
+    Returns:
+        Why there is no new instance that works; None if there is, or if the actor stops.
+    """
+    yield from _end_instance(cell, error, message)
+    if cell.is_alive and delay > 0:
+        yield from _back_off(cell, delay)
+    if not cell.is_alive:
+        return None
+    return (yield from _begin_instance(cell, error))
+
+
+def _end_instance(cell: Cell, error: BaseException, message: object) -> Steps[None]:
+    """Let the old instance end: its timers, its children, itself."""
+    extras = cell.extras
+    if cell.own_router is not None:
+        yield from cell.own_router.rest()
+        cell.own_router.retire()
+    cell.system.timers.end(cell)
+    extras.in_last_hooks = True
+    if not extras.instance_over:
+        unstash_all(cell)  # what it has stashed goes back into the mailbox
+        yield from run_last_hook(cell, "on_pre_restart", error, message)
+    keeps_children = cell.actor.keep_children
+    if not keeps_children:
+        yield from stop_children(cell, "now")
+    if not extras.instance_over:
+        extras.instance_over = True
+        if cell.behavior.has_stopped:
+            yield from run_last_hook(cell, "on_stopped")
+    if cell.children and not keeps_children:
+        yield from stop_children(cell, "now")  # those that on_stopped spawned
+    cell.system.timers.end(cell)  # those that the hooks set
+    extras.in_last_hooks = False
+
+
+def _back_off(cell: Cell, delay: float) -> Steps[None]:
+    """Wait before a restart; any stop ends it."""
+    extras = cell.extras
+    parent_stops = cell.parent is not None and not cell.parent.is_alive
+    if extras.stops_gracefully or cell.system.closing or parent_stops:
+        return
+    wait = replies.Wait(None, f"the end of its back-off, {delay:g} s")
+    wait.timer = cell.system.world.call_later(
+        delay, partial(stopping.end_back_off, cell), "back-off"
+    )
+    extras.backoff = wait
+    try:
+        yield from replies.wait_for(wait)
+    except CancelledError:
+        if cell.killed is None:
+            raise
+    finally:
+        extras.backoff = None
+        wait.timer.cancel()
+
+
+def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | None]:
+    """Make the new instance and run its hooks; return what they have raised, or None."""
+    extras = cell.extras
+    extras.instance += 1
+    extras.restarts_of_children = None  # the new instance is a new supervisor
+    try:
+        for middleware in middlewares_of(cell):
+            yield from cell.finish(middleware.on_restart(cell.ref, error))
+        cell.adopt(new_instance(extras.factory or type(cell.actor)))
+        yield from restore(cell)
+        if cell.own_router is not None:
+            yield from cell.own_router.begin()
+        yield from cell.finish(cell.actor.on_restart(error))
+        yield from cell.finish(cell.actor.on_started())
+    except BaseException as failure:
+        if is_fatal(cell, failure):
+            raise
+        return as_raised(cell, replies.START_OF, failure)
+    extras.instance_over = False
+    extras.failed_starts = 0
+    unstash_all(cell)  # `Unstarted` has stashed the message that caused this attempt
+    cell.system.world.record_restart(cell, error)
+    if cell.system.observed:
+        cell.system.events.emit(Restarted(cell.ref.path, cell.clock(), error))
+    return None
+
+
+@final
+class Unstarted(Actor[Any]):
+    """The placeholder of an actor whose latest instance failed to start."""
+
+    def __init__(self, error: BaseException, retry_at: float) -> None:
+        self._error = error
+        self._retry_at = retry_at
+
+    @override
+    async def on_receive(self, message: object) -> object:  # a `def` could run in a thread
+        """Stash the message, and start a new instance, which gets it first."""
+        cell = cast("Cell", self._cell)
+        delay = max(0.0, self._retry_at - cell.clock())
+        cell.fail_soon(Restart(self._error, None, instance_of(cell), delay, "wait"))
+        return stash()
+
+    @override
+    def load_state(self, state: object) -> None:
+        """Refuse: there is no actor that could take it over."""
+        raise self._error
+
+
+def wait_unstarted(cell: Cell, error: BaseException) -> Steps[None]:
+    """Fail the messages that wait, because of *error*, and let the next one start the actor."""
+    keeps_children = cell.actor.keep_children
+    if not keeps_children:
+        yield from stop_children(cell, "now")
+        if not cell.is_alive:
+            return
+    extras = cell.extras
+    if extras.factory is None:
+        extras.factory = type(cell.actor)
+    doublings = min(extras.failed_starts, 10)  # more would change nothing, and could overflow
+    delay = min(_MAX_RETRY_DELAY, _FIRST_RETRY_DELAY * 2**doublings)
+    extras.failed_starts += 1
+    placeholder = Unstarted(error, cell.clock() + delay)
+    # `keep_children` is declared for classes, and this one replaces any of them.
+    cast("Any", placeholder).keep_children = keeps_children
+    cell.adopt(placeholder)
+    for item in take_user_messages(cell):
+        content, reply = unpack_item(item)
+        message = users_message(content)
+        if reply is None:
+            reason = f"failed to start: {quoted(error)}"
+            cell.system.dead_letter(message, cell.full_path, reason, UNSTARTED)
+        else:
+            replies.handler_failed(reply, as_raised(cell, message, error))
