@@ -226,7 +226,7 @@ async def test_a_failure_after_the_last_item_that_was_taken_is_told(
 ) -> None:
     told: list[Any] = []
     outer: Any = system_of(system).world
-    outer.failed = lambda *failure: told.append(failure[-1])  # pyright: ignore[reportUnknownLambdaType]
+    outer.report_failure = lambda *failure: told.append(failure[-1])  # pyright: ignore[reportUnknownLambdaType]
     ref, _ = await counter(system)
     count = Count(2, error=error)
     if way == "break":

@@ -27,7 +27,12 @@ from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, Question, item_of
+from effactor_interpreters.runtime.state.envelope import (
+    MessageEnvelope,
+    Question,
+    item_of,
+    reply_or_delivery,
+)
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
@@ -258,7 +263,8 @@ class CellProxy(RemoteCell):
         self._target = target if target.incarnation is None else self.ref
 
     def _forward(self, envelope: MessageEnvelope) -> None:
-        reply, message = envelope.reply or envelope.remote_delivery, envelope.message
+        reply = reply_or_delivery(envelope)
+        message = envelope.message
 
         def end(outcome: Outcome, value: Any) -> None:
             if reply.done():

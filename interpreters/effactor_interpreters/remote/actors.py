@@ -22,6 +22,7 @@ from effactor_interpreters.remote.encoding import RequestHeader, write, write_op
 from effactor_interpreters.remote.hosted import HostedActors
 from effactor_interpreters.remote.pending_requests import PendingRequests, RemoteRequest
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.envelope import reply_or_delivery
 from effactor_interpreters.runtime.state.replies import handler_failed, when_settled
 
 if TYPE_CHECKING:
@@ -218,7 +219,7 @@ class RemoteActors:
             Unencodable: If a told message cannot be encoded. An ask fails with this error.
         """
         is_ask = envelope.reply is not None
-        reply = envelope.reply if is_ask else envelope.remote_delivery
+        reply = reply_or_delivery(envelope)
         try:
             self._check_sendable(envelope)
             header, data = self._encode(envelope, may_move=resend is not None)

@@ -32,6 +32,7 @@ from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.activation import Activation, activations_of, forward
 from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.state.envelope import reply_or_delivery
 from effactor_interpreters.runtime.state.replies import handler_failed
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.topics.part import topics_of
@@ -247,7 +248,7 @@ class RedisRegistryStore(RegistryStore):
                 await self.delete(name.key)
             return
         for envelope in waiting:
-            reply = envelope.remote_delivery if envelope.reply is None else envelope.reply
+            reply = reply_or_delivery(envelope)
             # A shutdown does not wait for an ask whose sender is no actor of this system, so that
             # is not passed on. If another process has sent it, the error hands it back.
             is_from_outside = envelope.reply is not None and envelope.sender_cell is None

@@ -117,10 +117,11 @@ class ShutdownGate:
     def _mark_as_inside(self, cell: Cell) -> None:
         """Let the handlers of a cell send messages, and guard its mailbox against outsiders."""
         mailbox = cell.mailbox
-        is_unguarded = mailbox is None or type(mailbox) is deque
-        if cell.is_plain and self._world.direct and is_unguarded:
-            cell.mailbox = _GuardedMailbox(cell, self, mailbox or ())
-            if mailbox is not None:
+        if cell.is_plain and self._world.direct:
+            if mailbox is None:
+                cell.mailbox = _GuardedMailbox(cell, self, ())
+            elif type(mailbox) is deque:
+                cell.mailbox = _GuardedMailbox(cell, self, mailbox)
                 mailbox.clear()  # a batch that runs now still holds it, and must find it empty
         contexts = [cell.variables]
         if cell.own_router is not None and cell not in self._marked_routers:

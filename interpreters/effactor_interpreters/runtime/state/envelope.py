@@ -28,7 +28,7 @@ from effactor.traces._record import brief
 
 if TYPE_CHECKING:
     from asyncio import Future
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Mapping
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Mapping
     from datetime import datetime
 
     from effactor.actors._envelope import CancellationToken, MessageKind
@@ -58,15 +58,36 @@ class ItemSink(Protocol):
     """Where a handler puts the items of a streamed reply: to a consumer, or to another process."""
 
     closed: bool  # whether the consumer has left
+    credits: int  # how many more items may be sent before one is taken
+    follows: bool  # whether the consumer wants the events of a task, and not only its result
+    generates: bool  # whether the handler sends the items, so that its reply is not one
 
     @property
     def has_sent(self) -> bool:
         """Whether the handler has yielded items."""
         ...
 
+    def done(self) -> bool:
+        """Tell whether the consumer wants no more items."""
+        ...
+
+    def push(self, item: Any) -> None:
+        """Send an item, whether there is room or not."""
+
+    def room(self) -> Coroutine[Any, Any, None]:
+        """Wait until another item may be sent, or the consumer has left."""
+        ...
+
     def produce(self, generator: AsyncGenerator[Any, None], /) -> Awaitable[object]:
         """Send all items of a handler that is a generator."""
         ...
+
+
+class MessageTrail(Protocol):
+    """A library's value that all later messages of a chain inherit, such as the span of a task."""
+
+    def relay(self) -> Any:
+        """Return the library's object that continues the trail on a host, or None."""
 
 
 @final
@@ -104,7 +125,7 @@ class MessageEnvelope:
 
     # What it inherits from the message that its sender was handling.
     inherited_token: CancellationToken | None = None
-    trail: object = None  # a library's value for all messages that follow, such as a task's span
+    trail: MessageTrail | None = None
     _conversation_start: MessageEnvelope | None = None  # the one that has the `correlation_id`
 
     # For other processes.
@@ -373,6 +394,14 @@ def unpack_item(item: object) -> tuple[object, Reply | None]:
 def users_message(message: object) -> object:
     """Return the message in an envelope, or a bare message itself."""
     return message.message if type(message) is MessageEnvelope else message
+
+
+def reply_or_delivery(envelope: MessageEnvelope) -> Reply:
+    """Return what another process's answer settles: the reply of an ask, or a tell's delivery."""
+    if envelope.reply is not None:
+        return envelope.reply
+    assert envelope.remote_delivery is not None  # the cell of a remote actor sets it for each tell
+    return envelope.remote_delivery
 
 
 def in_envelope(cell: Cell, message: object, reply: Reply | None) -> MessageEnvelope:

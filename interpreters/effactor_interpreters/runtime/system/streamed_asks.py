@@ -92,7 +92,7 @@ def _next(stream: Stream) -> Any:
     if error is None:
         return Nothing
     if stream.handler_raised:
-        error = as_failure(stream.cell, stream.envelope.message, error)
+        raise OperationFailed(as_failure(stream.cell, stream.envelope.message, error))
     raise OperationFailed(error)
 
 
