@@ -211,6 +211,19 @@ async def test_a_stream_is_ahead_by_its_credits_and_ends_when_it_is_left(
 
 
 @on_hosts
+async def test_an_actor_on_a_host_can_leave_the_stream_of_another_one(system: ActorSystem) -> None:
+    producer, _ = await placed(system)
+    consumer: ActorRef[Any] = await system.spawn(Counter, "consumer", dispatcher="far")
+
+    async def take_first(_actor: Counter) -> object:
+        async with producer.ask_stream(Count(10**9), credits=4) as items:
+            return await anext(items)
+
+    assert await consumer.ask(Do(take_first)) == 0
+    assert await producer.ask(Add(1), timeout=10) == 1
+
+
+@on_hosts
 async def test_stop_now_interrupts_the_handler_before_on_stopped(system: ActorSystem) -> None:
     ref, lines = await placed(system, Hooked)
     running = await blocked(ref, lines)

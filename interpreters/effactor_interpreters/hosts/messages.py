@@ -65,6 +65,10 @@ class RemoteOutlet:
         self.credits: int = ahead
         self.follows: bool = follows
 
+    def done(self) -> bool:
+        """Tell whether the other end has left the stream, or has its answer."""
+        return self.closed or self._answer.done()
+
     def push(self, item: Any) -> None:
         """Send an item, whether there is room or not. One that cannot travel ends its stream."""
         try:
