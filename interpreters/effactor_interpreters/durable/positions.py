@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.errors import Timeout
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind, JournalEntry
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 PAUSE: Final = "~"
 TIMEOUT: Final = "^"
@@ -46,14 +46,14 @@ class BranchOwner(Protocol):
 
     def begin_timeout(
         self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
-    ) -> Timer:
+    ) -> TimerHandle:
         """Begin a timeout."""
         ...
 
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
 
-    def timed_out(self, error: Timeout, timer: Timer) -> None:
+    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
@@ -111,7 +111,7 @@ class NumberedBranch:
         path = self._owner.begin_branches(self, "fork", "fork", None).position
         return _child(self._owner, path, 0, program)
 
-    def timeout(self, seconds: float, expire: Callable[[], None]) -> Timer:
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         """Begin a timeout."""
         return self._owner.begin_timeout(self, seconds, expire)
 
@@ -119,7 +119,7 @@ class NumberedBranch:
         """Learn that the program's own code has raised an exception."""
         self._owner.raised(error)
 
-    def timed_out(self, error: Timeout, timer: Timer) -> None:
+    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
         self._owner.timed_out(error, timer)
 

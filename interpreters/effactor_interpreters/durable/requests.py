@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
     from effactor_interpreters.fibers.context_propagation import Carrier
     from effactor_interpreters.fibers.stepping import Request
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.storage.values import Values
 
 _INSTEAD: Final = (
@@ -383,7 +383,7 @@ class Requests:
         """Learn that the program's own code has raised an exception."""
         self._run.raised(error)
 
-    def timed_out(self, error: Timeout, timer: Timer) -> None:
+    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
         self._run.timed_out(error, cast("RunTimer", timer).fired_at)
 

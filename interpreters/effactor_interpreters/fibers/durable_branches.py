@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from effactor.errors import Timeout
     from effactor.programs._program import AnyProgram
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 
 class DurableBranch(Protocol):
@@ -27,14 +27,14 @@ class DurableBranch(Protocol):
         """Begin a fork, and return its branch."""
         ...
 
-    def timeout(self, seconds: float, expire: Callable[[], None]) -> Timer:
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         """Begin a timeout, which calls *expire* when it fires."""
         ...
 
     def raised(self, error: BaseException) -> None:
         """Learn that the program's own code has raised an exception."""
 
-    def timed_out(self, error: Timeout, timer: Timer) -> None:
+    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
 
     def never_started(self, program: AnyProgram) -> None:

@@ -33,7 +33,7 @@ from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.state.cell_extras import instance_of
-from effactor_interpreters.runtime.state.system_messages import Failure
+from effactor_interpreters.runtime.state.system_messages import FailureNotice
 from effactor_interpreters.runtime.topics.part import Topics, topics_of
 
 if TYPE_CHECKING:
@@ -316,7 +316,7 @@ class ActorProxy(Actor[Any]):
                 cell.system.log.error("the host of %s has ended", cell.full_path)
                 cell.extras.instance_over = True
                 self._leave()
-            cell.fail_soon(Failure(error, None, instance_of(cell)))
+            cell.fail_soon(FailureNotice(error, None, instance_of(cell)))
 
     @override
     async def on_receive(self, message: Any) -> Any:

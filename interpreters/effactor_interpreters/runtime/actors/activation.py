@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from effactor.actors._virtual import RegistryStore
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 Kind: TypeAlias = "type[Actor[Any]]"
 
@@ -83,7 +83,7 @@ class Activation:
     _failure: BaseException | None = None  # why it did not start
     _lost: int = 0  # messages of `tell` that were lost because of that
     _left: bool = False  # whether it has stopped in order
-    _look: Timer | None = None  # until the next `_serve_all`
+    _look: TimerHandle | None = None  # until the next `_serve_all`
 
     # ------------------------------------------------------------ incarnations
 

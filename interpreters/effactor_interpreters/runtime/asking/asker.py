@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor.errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.runs import ProgramRun
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -64,10 +64,10 @@ class Asker:
     __slots__ = ("cell", "fiber", "sender")
 
     def __init__(self, system: System, fiber: Fiber | None = None) -> None:
-        owner: Cell | Run | None = system.current_cell() if fiber is None else fiber.owner
+        owner: Cell | ProgramRun | None = system.current_cell() if fiber is None else fiber.owner
         self.fiber: Fiber | None = fiber
         self.cell: Cell | None = owner if isinstance(owner, Cell) else None
-        self.sender: Cell | Run | None = owner or system.running
+        self.sender: Cell | ProgramRun | None = owner or system.running
 
     @property
     def blocked(self) -> Cell | None:

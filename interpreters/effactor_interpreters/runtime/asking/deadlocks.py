@@ -19,7 +19,7 @@ from effactor_interpreters.runtime.state.replies import (
     subject,
     when_settled,
 )
-from effactor_interpreters.runtime.state.runs import Run
+from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
@@ -96,13 +96,13 @@ class Outsider:
     def full_path(self) -> str:
         """What it is called in errors: tasks have no names that are the same in each process."""
         who = self._who()
-        return who.full_path if isinstance(who, Run) else "a task"
+        return who.full_path if isinstance(who, ProgramRun) else "a task"
 
     @property
     def runs(self) -> bool:
         """Whether it has not ended."""
         who = self._who()
-        if isinstance(who, Run):
+        if isinstance(who, ProgramRun):
             return who.fiber.outcome is None
         return who is not None and not who.done()
 

@@ -53,7 +53,7 @@ from effactor_interpreters.runtime.state.replies import (
 )
 from effactor_interpreters.runtime.state.stash import stash_message
 from effactor_interpreters.runtime.state.system import RESERVE, System
-from effactor_interpreters.runtime.state.system_messages import Failure, SystemMessage
+from effactor_interpreters.runtime.state.system_messages import FailureNotice, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import DONE, RUNNING, STOPPED, Driver
 
@@ -152,7 +152,7 @@ def _raised_inline(
     if is_declared(message, failure) or is_unhandled(cell, message, failure):
         return Raised(failure)
     note_handling(cell, message, failure)
-    cell.front.fail_soon(Failure(failure, message, instance_of(cell.front)))
+    cell.front.fail_soon(FailureNotice(failure, message, instance_of(cell.front)))
     if reply is not None and reply.done():  # its sender has left
         cell.system.world.report_failure(cell, message, failure)
     elif reply is not None:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._operation import Operation
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 _LOG = logging.getLogger("effactor.program")
 
@@ -35,7 +35,7 @@ class TaskCall:
     _operation: Operation[Any, Any]
     task: asyncio.Future[Any]
     _is_canceled: bool = False
-    _grace_timer: Timer | None = None
+    _grace_timer: TimerHandle | None = None
 
     def cancel_wait(self) -> bool:
         """Cancel the task. The fiber resumes when the task has ended, or after the grace period."""

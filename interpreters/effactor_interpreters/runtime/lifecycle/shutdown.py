@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from effactor.actors._supervision import ShutdownMode
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import Timer, World
+    from effactor_interpreters.runtime.state.world import TimerHandle, World
 
 GRACE: Final = 1.0
 """Seconds from the deadline, which cancels all handlers, until they are left behind."""
@@ -130,7 +130,7 @@ class Shutdown(Part):
         self._system = system
         self._mode: ShutdownMode = "drain"
         self._deadline: float | None = None
-        self._timer: Timer | None = None
+        self._timer: TimerHandle | None = None
         self._by = f"the shutdown of /{system.name}"
         self._groups: Iterator[_StopGroup] = iter(())  # those that have yet to stop
         self._ended = asyncio.Event()

@@ -19,7 +19,7 @@ from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
     users_message,
 )
-from effactor_interpreters.runtime.state.runs import Run
+from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.runtime.turns.turn import IDLE
 
@@ -110,7 +110,7 @@ class ShutdownGate:
         if _INSIDE.get() is system:
             return True
         sender = system.sender()
-        if isinstance(sender, Run):
+        if isinstance(sender, ProgramRun):
             return sender in self._runs
         return getattr(sender, "system", None) is system  # a cell has one; a task has none
 

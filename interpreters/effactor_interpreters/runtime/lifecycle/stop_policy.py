@@ -16,7 +16,7 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import StopRule
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 _ROUNDING_ERROR: Final = 1e-9
 """Clocks count in floats, so a timer may seem to fire early by up to this many seconds."""
@@ -91,7 +91,7 @@ class IdleRule:
     _seconds: float
     _cell: Cell | None = None  # from `begin` on
     _idle_since: float = 0.0
-    _timer: Timer | None = None
+    _timer: TimerHandle | None = None
 
     recurs: ClassVar[bool] = True  # for the simulator: its timer never ends by itself
 

@@ -26,7 +26,7 @@ from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restarts import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.state.system_messages import (
-    Failure,
+    FailureNotice,
     Restart,
     StopRequest,
     SystemMessage,
@@ -64,7 +64,7 @@ class _Verdict(NamedTuple):
     reason: str = ""  # for a stop: why, in words
 
 
-def handle_failure(cell: Cell, failure: Failure) -> Steps[None]:
+def handle_failure(cell: Cell, failure: FailureNotice) -> Steps[None]:
     """Supervise a cell with which something else has failed: a child, or one of its handlers."""
     if not failure.is_over(cell):
         yield from supervise(cell, failure.error, failure.message)
@@ -82,7 +82,7 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
         # A restart needs a turn of its own in two cases. Overlapping handlers share the instance of
         # their front, which must wait for all of them. And a worker of a pool must start its new
         # instance with its own context variables, and not with those of the handler.
-        front.fail_soon(Failure(error, message, instance_of(front)))
+        front.fail_soon(FailureNotice(error, message, instance_of(front)))
         return
     while cell.is_alive:  # else it stops anyway, as the next thing that it does
         try:
@@ -156,7 +156,7 @@ def _restart(
 def _escalate(cell: Cell, error: BaseException) -> Steps[None]:
     """Stop the cell; then its parent has failed, unless that is another instance by then."""
     parent = cell.parent
-    failure = Failure(error, None, instance_of(parent or cell))
+    failure = FailureNotice(error, None, instance_of(parent or cell))
     if parent is None:
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
     yield from instance.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")

@@ -42,7 +42,7 @@ from effactor_interpreters.runtime.state.replies import (
 )
 from effactor_interpreters.runtime.state.runs import FiberOwner
 from effactor_interpreters.runtime.state.system_messages import (
-    Failure,
+    FailureNotice,
     StopRequest,
     SystemMessage,
 )
@@ -67,7 +67,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.configuration import Configuration, Routing
     from effactor_interpreters.runtime.state.replies import Link, Reply
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.runtime.turns.current_task import (
         GeneratorCoroutine,
     )
@@ -290,7 +290,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
             self.mailbox = self.system.world.new_mailbox(self)
         self.mailbox.appendleft(item)
 
-    def fail_soon(self, failure: Failure) -> None:
+    def fail_soon(self, failure: FailureNotice) -> None:
         """Treat this actor as failed, before its next message."""
         if self.is_alive:
             self.put_first(failure)
@@ -337,7 +337,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
     # ------------------------------------------------------------ fibers it owns
 
     @override
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Timer:
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
         """Call *callback* after *seconds*, unless the actor has crashed by then."""
 
         def unless_crashed() -> None:

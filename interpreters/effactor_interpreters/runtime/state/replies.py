@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 
 class WaitReason(str):
@@ -73,7 +73,7 @@ class Wait(Pause):
         self.cell = None
         self.target: Cell | None = target
         self.message: object = message
-        self.timer: Timer | None = None
+        self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
         self.value: object = None
         self.error: BaseException | None = None
@@ -187,7 +187,7 @@ class FiberWait:
         self.fiber: Fiber | None = fiber
         self.target: Cell = target
         self.message: object = message
-        self.timer: Timer | None = None
+        self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
 
     @property
@@ -372,7 +372,7 @@ class _Cleanup:
     """
 
     _function: Callable[[], object]
-    _timer: Timer | None
+    _timer: TimerHandle | None
 
     def cancel(self) -> None:
         self._function()

@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
-Sender: TypeAlias = "Cell | Run"
+Sender: TypeAlias = "Cell | ProgramRun"
 """Who sends a message, if it is not a task outside of the system."""
 
 
 class FiberOwner:
-    """The base of `Cell` and `Run`: what a fiber needs from whoever runs its program."""
+    """The base of `Cell` and `ProgramRun`: what a fiber needs from whoever runs its program."""
 
     __slots__ = ()
 
@@ -60,7 +60,7 @@ class FiberOwner:
         now: float = self.system.loop.time()
         return now
 
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Timer:
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
         """Call *callback* after *seconds*."""
         return self.system.world.call_later(seconds, callback, what)
 
@@ -71,7 +71,7 @@ class FiberOwner:
         return True
 
 
-class Run(FiberOwner):
+class ProgramRun(FiberOwner):
     """Owns the fiber of one `run_free`."""
 
     __slots__ = ("__weakref__", "_path", "_variables", "fiber", "program", "system")

@@ -63,7 +63,7 @@ if TYPE_CHECKING:
     from effactor.actors._actor import ActorContext
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.spans import Tracer
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.runs import ProgramRun
     from effactor_interpreters.runtime.state.world import LoopEnd, World
     from effactor_interpreters.runtime.turns.turn import Driver
 
@@ -185,7 +185,7 @@ class System:
         self.turns: WeakKeyDictionary[Any, Cell] | None = None  # the cell of each real task
         # The sender of what no handler sends: the run whose program is executed, or the actor that
         # has scheduled the message of a timer.
-        self.running: Run | Cell | None = None
+        self.running: ProgramRun | Cell | None = None
         # How many messages are being handled that pass something on to the asks of their handlers,
         # such as a cancellation token. Only then must an ask look for it.
         self.limits: int = 0
@@ -194,7 +194,7 @@ class System:
 
         # What lives in it.
         self.cells: dict[str, Cell] = {}  # by path, in the order of their start
-        self.runs: dict[Run, None] = {}
+        self.runs: dict[ProgramRun, None] = {}
         # Of the next actor's ref. Every freed name raises it, so that a new actor under an old
         # name is another one.
         self.incarnation: int = 0
@@ -333,7 +333,7 @@ class System:
             return None
         return self.turns.get(task)
 
-    def actor_or_run(self) -> Cell | Run | None:
+    def actor_or_run(self) -> Cell | ProgramRun | None:
         """Return the actor or the run that acts, or None."""
         return self.current_cell() or self.running
 
@@ -378,7 +378,7 @@ class System:
         if cell.parent is not None:
             cell.parent.extras.remove_child(path.rpartition("/")[2])
 
-    def forget_run(self, run: Run) -> None:
+    def forget_run(self, run: ProgramRun) -> None:
         """Take a run out that has ended."""
         del self.runs[run]
         if self.closing and not self.runs:
@@ -421,7 +421,7 @@ class System:
         self.new_context = self.carrier.without if self.carrier else copy_context
         self.events.changed()
 
-    def _carrying_fiber(self, table: Any, owner: Cell | Run) -> Fiber:
+    def _carrying_fiber(self, table: Any, owner: Cell | ProgramRun) -> Fiber:
         if self.carrier.tracer is not None:
             table = with_spans(table, self.carrier.tracer)
         # A run would change its context at its first wait, and so break the tokens of its blocks.

@@ -84,7 +84,7 @@ def stop_of_interrupted_spawn() -> StopRequest:
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Failure(SystemMessage):
+class FailureNotice(SystemMessage):
     """Let supervision deal with what a handler, or a child, raised.
 
     By the time this is handled the instance that failed may have been replaced, because of another
@@ -109,7 +109,7 @@ IfRestartFails: TypeAlias = Literal["supervise", "wait", "stop"]
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Restart(Failure):
+class Restart(FailureNotice):
     """Restart with a sibling, as the strategy of their supervisor has decided."""
 
     delay: float  # seconds between the old instance and the new one

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.world import Timer
+    from effactor_interpreters.runtime.state.world import TimerHandle
 
 
 class _SetTimer(NamedTuple):
     owner: Cell | None
-    handle: Timer
+    handle: TimerHandle
 
 
 class Timers:
@@ -27,7 +27,7 @@ class Timers:
     def __len__(self) -> int:
         return len(self._handles)
 
-    def add(self, timer: object, owner: Cell | None, handle: Timer) -> None:
+    def add(self, timer: object, owner: Cell | None, handle: TimerHandle) -> None:
         """Keep a timer that its user can cancel; *handle* is the world's timer behind it."""
         self._handles[timer] = _SetTimer(owner, handle)
         self.owned.setdefault(owner, {})[timer] = None

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
 
 
-class Timer(Protocol):
+class TimerHandle(Protocol):
     """A timer that has been set."""
 
     def cancel(self) -> None:
@@ -74,7 +74,7 @@ class World(Protocol):
         """Return the time of day, in UTC."""
         ...
 
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Timer:
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
         """Call *callback* after *seconds*; *what* names the timer in reports."""
         ...
 

@@ -8,7 +8,7 @@ from effactor.programs._again import Again, in_rounds
 from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
-from effactor_interpreters.runtime.state.runs import Run
+from effactor_interpreters.runtime.state.runs import ProgramRun
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program
@@ -25,7 +25,7 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
     else:
         if system.closing:
             check_outside(system, "cannot run programs any more")
-        run = Run(system, program)
+        run = ProgramRun(system, program)
         outcome = run.begin()
         if outcome is None:
             outcome = await run.end()

@@ -18,7 +18,7 @@ from effactor_interpreters.runtime.asking.streamed_reply import Stream
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.state.replies import FiberWait, Link
-from effactor_interpreters.runtime.state.runs import Run
+from effactor_interpreters.runtime.state.runs import ProgramRun
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -100,7 +100,7 @@ def _taker(fiber: Fiber) -> Any:
     owner = fiber.owner
     if fiber.parent is not None:
         return None
-    return outsider(owner.system, owner) if isinstance(owner, Run) else owner
+    return outsider(owner.system, owner) if isinstance(owner, ProgramRun) else owner
 
 
 def _close_replies(operation: CloseReplies, _fiber: Fiber) -> None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import Run
+    from effactor_interpreters.runtime.state.runs import ProgramRun
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Channel
 
@@ -61,7 +61,7 @@ class Causality:
         self._pending: dict[SimulatedEvent, None] = {}
         self._known: dict[str, dict[SimulatedEvent, None]] = {}
         self._carried: dict[SimulatedEvent, dict[SimulatedEvent, None]] = {}
-        self._runs: list[Run] = []
+        self._runs: list[ProgramRun] = []
 
     def sent(self, event: SimulatedEvent) -> None:
         """Learn that a message has been sent."""
@@ -70,7 +70,7 @@ class Causality:
         known[event] = None
         self._pending[event] = None
 
-    def begins(self, run: Run) -> None:
+    def begins(self, run: ProgramRun) -> None:
         """Learn that the scenario begins a program: it knows what the scenario knows."""
         known = self._of(SCENARIO)
         for each in [each for each in self._runs if each.fiber.outcome is not None]:
@@ -143,7 +143,7 @@ class EventsInFlight:
             self._causality.sent(event)
         self._loose.append(event)
 
-    def begin(self, run: Run, event: Beginning) -> None:
+    def begin(self, run: ProgramRun, event: Beginning) -> None:
         """Let a program begin."""
         if self._causality is not None:
             self._causality.begins(run)
