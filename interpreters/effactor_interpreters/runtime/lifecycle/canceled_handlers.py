@@ -82,7 +82,7 @@ def leave_behind(cell: Cell) -> None:
     killed = cell.killed or _LEFT_BEHIND
     driver = cell.cut_off()
     router = cell.own_router
-    handlers = [] if router is None else router.cut_off()
+    handlers = () if router is None else router.cut_off()
     close(cell, _LEFT_BEHIND)
     cell.extras.killed = killed  # so that the ask gets an ActorStopped
     stopped(cell)
