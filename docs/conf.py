@@ -79,7 +79,11 @@ nitpicky = True
 suppress_warnings = ["ref.python"]
 # What other projects document cannot be linked to without their inventories: names
 # given by their module, names that annotations give bare, type variables.
-_elsewhere = [*sys.stdlib_module_names, "hypothesis", "returns", "st", "typing_extensions"]
+_elsewhere = [
+    *sys.stdlib_module_names,
+    *("hypothesis", "returns", "st", "typing_extensions"),
+    *("langchain_core", "opentelemetry", "pydantic", "pydantic_ai", "temporalio"),
+]
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
     *("Executor", "Future", "IOResult", "Maybe", "Path", "Result", "UUID"),
@@ -93,6 +97,8 @@ _private = [
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
+    *("CoordinationHandle", "HandledMessage", "HandlerEntry", "ProgramNode"),
+    *("Fn", "HandlerOf", "PlainHandlerOf"),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RunOptions"),
 ]
 # What constructors that users never call name, and aliases of literals.
@@ -220,6 +226,34 @@ def leave_out_rules(
         del lines[min(starts, default=len(lines)) :]
 
 
+# The modules before a name, as in `effactor.actors._ref.ActorRef`.
+_modules_of_a_name = re.compile(r"~?\b(effactor\w*|collections|concurrent|typing)(\.[a-z_]\w*)*\.")
+
+
+def shorten_types_of_attributes(
+    _app: Sphinx, _what: str, _name: str, _value: object, _options: object, lines: list[str]
+) -> None:
+    """Leave out the modules that napoleon writes in the types of attributes; most are private."""
+    for number, line in enumerate(lines):
+        if line.startswith(":vartype "):
+            lines[number] = _modules_of_a_name.sub("", line)
+
+
+def shorten_types_of_signatures(
+    _app: Sphinx,
+    _what: str,
+    _name: str,
+    _value: object,
+    _options: object,
+    signature: str | None,
+    result: str | None,
+) -> tuple[str, str | None] | None:
+    """Leave out the modules in a signature that Sphinx cannot parse, and so cannot shorten."""
+    if signature is None or "<" not in signature:  # a default such as <factory> is no Python
+        return None
+    return re.sub(r"~(\w+\.)+", "", signature), result
+
+
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
     """Let these pages be in no table of contents: other pages link to them."""
     if re.match(r"reference/|examples/|CHANGELOG|CONTRIBUTING|SECURITY", app.env.docname):
@@ -230,6 +264,8 @@ def setup(app: Sphinx) -> None:
     """Register what is above."""
     app.connect("missing-reference", link_to_public_name)
     app.connect("autodoc-process-docstring", leave_out_rules)
+    app.connect("autodoc-process-docstring", shorten_types_of_attributes, priority=600)
+    app.connect("autodoc-process-signature", shorten_types_of_signatures)
     app.add_directive("mermaid", Mermaid)
     app.connect("html-page-context", load_mermaid)
     app.connect("doctree-read", keep_out_of_sidebar)

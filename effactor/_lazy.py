@@ -76,12 +76,13 @@ class _LazyModule:
         except ModuleNotFoundError:
             if self._name.startswith("effactor"):
                 raise
-            return NotInstalled
+            # It has the name of the real class, so that signatures in the docs look the same.
+            return type(attribute, (NotInstalled,), {"__module__": self._name})
         return getattr(module, attribute)
 
 
 class NotInstalled:
-    """In type hints, this replaces each class of an optional package that is not installed."""
+    """In type hints, a subclass replaces each class of an optional package that is missing."""
 
     def __class_getitem__(cls, arguments: object) -> GenericAlias:
         return GenericAlias(cls, arguments)

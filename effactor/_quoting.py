@@ -136,7 +136,9 @@ _CREDENTIALS: Final = re.compile(r"://[^/\s:@]*:[^/\s]*@")
 _ADDRESS: Final = re.compile(r" at 0x[0-9A-Fa-f]+")
 
 
-def quoted(value: object, width: int = 200) -> str:
+# With `value: object`, pyright would refuse the values of partly unknown types that callers have
+# after an `isinstance`.
+def quoted(value: Any, width: int = 200) -> str:
     """Write a value as its repr does, but short.
 
     Args:

@@ -105,9 +105,12 @@ sys.modules |= dict.fromkeys(["langchain_core", "pydantic_ai", "temporalio"])  #
 from effactor.agents import LangChainModel, PydanticAgent
 from effactor.interpreters import Durable
 for cls in (LangChainModel, PydanticAgent, Durable):
-    print("NotInstalled" in str(typing.get_type_hints(cls.__init__)))
+    print(typing.get_type_hints(cls.__init__))
 """
-    assert output_of("-c", program).split() == ["True"] * 3
+    hints = output_of("-c", program)
+    assert "langchain_core.runnables.Runnable" in hints
+    assert "pydantic_ai.agent.AbstractAgent" in hints
+    assert "temporalio.client.Client" in hints
 
 
 @pytest.mark.parametrize("module_name", sorted({*PUBLIC_MODULES} - {"effactor.testing"}))
