@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from asyncio import CancelledError, Future
+from collections.abc import Callable, Iterator
 from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from typing_extensions import TypeVar, override
 
+from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
 from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
@@ -27,9 +29,6 @@ from effactor_interpreters.runtime.state.replies import (
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replies import Link
