@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from asyncio import CancelledError, current_task
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from math import inf
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
     from effactor.stream_agents._consumer import EventConsumer
+    from effactor_interpreters.runtime.interface.consumer_groups import FailedAttempts
 
 _RETURNED: Final = "its function has returned"
 _FIRST_PAUSE: Final = 0.1
@@ -63,7 +64,7 @@ class Attempts:
     function: Callable[[], Awaitable[None]]
     why: str = ""  # why it has ended for good, unless that was the end of its app
     _failed_at: object = None  # the event of the last failure, or how many were handled before it
-    _attempts: Any = None  # since then
+    _attempts: FailedAttempts = field(init=False)  # since then
     _pause: float = 0.0
 
     async def run(self) -> None:

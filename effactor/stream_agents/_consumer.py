@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._topics import AppTopic
     from effactor.topics._broker import Batch, Output
-    from effactor.topics._topic import Key
+    from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.interface.consumer_groups import (
         ConsumerMember,
         FailedAttempts,
@@ -290,8 +290,9 @@ class EventConsumer:
             reason = f"an agent sent no reply: {message.dropped or quoted(message.error)}"
             member.dead_letter(batch, number, message.value, name, reason)
             return ()
+        topic = cast("Topic[Any]", member.rules.topics)  # it has joined with one topic
         try:
-            return (self.system.groups.decode(member.rules.topics, message.value),)
+            return (self.system.groups.decode(topic, message.value),)
         except Undecodable as error:
             self.asks.refuse(self.taken, str(error))
             member.dead_letter(batch, number, message.value, name, str(error), Loss.UNDECODABLE)
@@ -459,7 +460,7 @@ class EventConsumer:
         self._send(least=0)
         return not self.is_over
 
-    def unhandled(self) -> list[tuple[Any, Batch, int]]:
+    def unhandled(self) -> list[tuple[ConsumerMember, Batch, int]]:
         """List the events that were taken and not handled, each by its number in its batch."""
         return [
             (each.member, each.batch, number)

@@ -58,7 +58,7 @@ def begin(event: Event, partition: int = 0, *, concurrency: int = 1, source: str
     consumer.topic = SimpleNamespace(
         topics=["events"], parts=[topic("events", object, partitions=9)]
     )
-    member = SimpleNamespace(dead_letter=dead_letter)
+    member: Any = SimpleNamespace(dead_letter=dead_letter)
     batch = Batch("events", partition, 0, [], 0, 0)
     origin = origin_of(consumer, "events")
     changes = Changes(event, system.now(), (member, batch, 0), source, origin)

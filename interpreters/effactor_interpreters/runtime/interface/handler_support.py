@@ -89,5 +89,5 @@ class HandlerSupport(Protocol):
 def support_of(actor: Actor[Any]) -> HandlerSupport:
     """Return the support for the handlers of an actor that has been spawned."""
     # The package `effactor` cannot name the class of the cell, and `cast` would cost a call.
-    cell: ActorCell = actor._cell  # type: ignore[assignment]  # noqa: SLF001
+    cell: ActorCell = actor._cell  # type: ignore[assignment]  # noqa: SLF001  # pyright: ignore[reportAssignmentType, reportPrivateUsage]
     return cell
