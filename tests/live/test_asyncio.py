@@ -88,9 +88,9 @@ async def uses_queue_and_lock(_self: Any) -> Any:
                 await queue.put(n)
 
     producer = asyncio.ensure_future(produce())
-    got = [await queue.get() for _ in range(3)]
+    items = [await queue.get() for _ in range(3)]
     await producer
-    return got
+    return items
 
 
 async def uses_gather(_self: Any) -> Any:
@@ -208,18 +208,18 @@ async def test_messages_begin_with_the_variables_of_the_start_whenever_the_slice
 ) -> None:
     class Api(Actor[str]):
         def on_receive(self, message: str) -> str:
-            found = variable.get()
+            value = variable.get()
             variable.set(message)
-            return found
+            return value
 
     async with ActorSystem() as system:
         api = await (system.spawn(pool(Api, 1)) if is_pool else system.spawn(Api, concurrency=2))
-        found: set[str] = set()
+        values: set[str] = set()
         for n in range(10):
             if n == 5:
                 system_of(system).time_slice.disable()
-            found.add(await api.ask(str(n)))
-        assert found == {"unset"}
+            values.add(await api.ask(str(n)))
+        assert values == {"unset"}
 
 
 async def test_self_tells_do_not_starve_the_loop() -> None:
@@ -248,7 +248,6 @@ async def test_an_idle_actor_answers_on_the_askers_stack() -> None:
 
     async with ActorSystem() as system:
         ref = await system.spawn(Answers)
-        system_of(system).deadline = float("inf")  # whatever the machine is doing
         coroutine = ref.ask(3)
         with pytest.raises(StopIteration) as stop:
             coroutine.send(None)
@@ -307,9 +306,7 @@ async def test_a_handler_that_exits_the_process_is_not_supervised() -> None:
 
     async with ActorSystem() as system:
         ref = await system.spawn(Exits)
-        system_of(system).deadline = float(
-            "inf"
-        )  # on this stack: in the loop it would end the tests
+        # The handler runs on this stack. In the run queue, its exit would end the tests.
         with pytest.raises(SystemExit):
             await ref.ask("x")
         assert not ref.is_alive
@@ -338,7 +335,6 @@ async def test_a_program_without_waits_ends_with_its_actor_that_crashed() -> Non
         ref = await system.spawn(Exits)
         for _ in range(3):
             await asyncio.sleep(0)
-        system_of(system).deadline = float("inf")  # as above
         with pytest.raises(SystemExit):
             await ref.ask("x")
         done = turns
@@ -420,7 +416,7 @@ def test_a_missing_await_is_reported_by_the_name_that_users_know(world: World) -
         forgotten = [*asks, plain.tell("x"), plain.stop(), plain.join(), Runs().start()]
         for coroutine in forgotten:
             coroutine.close()
-        return [coroutine.__qualname__ for coroutine in forgotten]  # Python's warning has it
+        return [coroutine.__qualname__ for coroutine in forgotten]  # as in Python's warning
 
     assert world.run(body) == [
         *("ActorRef.ask", "ActorRef.ask", "ActorContext.tell", "ActorContext.run_free"),

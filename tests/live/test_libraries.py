@@ -19,9 +19,9 @@ async def anyio_threads() -> Any:
     import anyio
     import anyio.to_thread
 
-    own = await anyio.to_thread.run_sync(lambda: "thread")
+    in_thread = await anyio.to_thread.run_sync(lambda: "thread")
     assert "anyio_threads" in await anyio.Path(__file__).read_text()
-    return own
+    return in_thread
 
 
 async def anyio_tasks() -> Any:

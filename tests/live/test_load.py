@@ -73,7 +73,8 @@ def test_a_cancelled_ask_without_an_envelope_makes_room_before_its_task_runs_aga
     async def main() -> None:
         async with ActorSystem() as system:
             ref = await system.spawn(Echo, mailbox=MemoryMailbox(1, overflow="reject"))
-            await ref.tell(end := asyncio.Event())
+            end = asyncio.Event()
+            await ref.tell(end)
             await asyncio.sleep(0)
             waiting = asyncio.create_task(ref.ask(1))
             await asyncio.sleep(0)
@@ -93,7 +94,8 @@ def test_the_timer_of_an_ask_that_was_replied_to_does_not_keep_its_message(mailb
     async def main() -> None:
         async with ActorSystem() as system:
             ref = await system.spawn(Echo, mailbox=mailbox)
-            kept = weakref.ref(note := Note())
+            note = Note()
+            kept = weakref.ref(note)
             await ref.ask(note, timeout=3600)
             del note
             await ref.ask(1)

@@ -68,7 +68,7 @@ def test_messages_to_many_lost_actors_are_counted_together(
 
     with caplog.at_level(logging.WARNING):
         asyncio.run(main())
-    assert len(caplog.records) == 103  # the first of 100 actors and of the others, and two numbers
+    assert len(caplog.records) == 103  # the first of 100 actors and of the rest, and two totals
     why = "(the actor has stopped or never existed)"
     assert [record.getMessage() for record in caplog.records[-2:]] == [
         f"/shop/0: 2 unhandled messages in total {why}",

@@ -51,7 +51,7 @@ class Frames:
         """Count those that are still in memory."""
         await asyncio.sleep(0)  # the loop keeps the result that the caller has just waited for
         gc.collect()
-        return sum(each() is not None for each in self._made)
+        return sum(reference() is not None for reference in self._made)
 
 
 class Hangs(Actor[Frame]):
@@ -158,7 +158,7 @@ def test_asks_whose_askers_have_left_are_not_kept(ask: Any, actor: Any, options:
             await asyncio.sleep(0)  # both are being handled, or set aside
             asks = [ask(system, ref, frames.new()) for _ in range(MANY)]
             outcomes = await asyncio.gather(*asks, return_exceptions=True)
-            assert all(isinstance(each, Exception) for each in outcomes)
+            assert all(isinstance(outcome, Exception) for outcome in outcomes)
             del asks, outcomes
             assert await frames.kept() < MANY / 20
             await system.shutdown("now")
@@ -172,7 +172,7 @@ def test_asks_that_came_before_their_actor_hung_are_not_kept_either() -> None:
         async with ActorSystem() as system:
             ref = await system.spawn(Hangs)
             asks = [ref.ask_nowait(frames.new()) for _ in range(MANY)]
-            limited = [asyncio.wait_for(each, 1) for each in asks]
+            limited = [asyncio.wait_for(ask, 1) for ask in asks]
             await asyncio.gather(*limited, return_exceptions=True)
             del asks, limited
             assert await frames.kept() < MANY / 20
@@ -229,9 +229,9 @@ def test_dead_letters_are_kept_up_to_a_number_and_a_size() -> None:
                 await ref.stop()
             for message in messages:
                 await ref.tell(message)
-            letters = [each.message for each in system.dead_letters]
+            dead_letters = [dead_letter.message for dead_letter in system.dead_letters]
             await system.shutdown("now")
-            return letters
+            return dead_letters
 
     async def main() -> None:
         numbers = list(range(10))

@@ -29,7 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import FrameType
 
-OPERATIONS = [each for table in TABLES for each in table.operations if not each.reason]
+OPERATIONS = [
+    operation for table in TABLES for operation in table.operations if not operation.reason
+]
 NEWS = topic("shop.news", int)
 CROWD = 100
 
@@ -71,7 +73,7 @@ async def lines_among(operation: Operation, size: int) -> float:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda each: each.prepare.__name__)
+@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda operation: operation.prepare.__name__)
 def test_an_operation_runs_no_more_lines_among_ten_times_the_neighbors(
     operation: Operation, caplog: pytest.LogCaptureFixture
 ) -> None:

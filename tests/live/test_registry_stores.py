@@ -106,12 +106,12 @@ async def test_a_file_that_another_process_locks_delays_no_message(tmp_path: Pat
         for number in range(3):
             assert await registry.ask(Echo, f"e{number}", "x") == "x"
         await registry.deactivate(Echo, "e1")
-        known = [VirtualId.of(Echo, "e0").key, VirtualId.of(Echo, "e2").key]
-        assert await store.list_all() == known
+        keys = [VirtualId.of(Echo, "e0").key, VirtualId.of(Echo, "e2").key]
+        assert await store.list_all() == keys
         assert other.execute("SELECT * FROM virtual_actors").fetchall() == []
         other.execute("COMMIT")
         store.close()
-    assert [key for (key,) in other.execute("SELECT * FROM virtual_actors ORDER BY key")] == known
+    assert [key for (key,) in other.execute("SELECT * FROM virtual_actors ORDER BY key")] == keys
     other.close()
 
 

@@ -57,15 +57,15 @@ class Workers(ExitStack):
     def start(self, *ids: list[str]) -> list[subprocess.Popen[str]]:
         """Let one process for each list of ids open the store, all at the same time."""
         pipe = subprocess.PIPE
-        all_ = [subprocess.Popen(self._command, stdin=pipe, stdout=pipe, text=True) for _ in ids]
-        for worker in all_:
+        workers = [subprocess.Popen(self._command, stdin=pipe, stdout=pipe, text=True) for _ in ids]
+        for worker in workers:
             self.callback(self.enter_context(worker).kill)
-        for worker in all_:
+        for worker in workers:
             assert worker.stdout is not None
             assert worker.stdout.readline() == "ready\n"
-        for worker, own in zip(all_, ids, strict=True):
-            print(*own, file=worker.stdin, flush=True)
-        return all_
+        for worker, worker_ids in zip(workers, ids, strict=True):
+            print(*worker_ids, file=worker.stdin, flush=True)
+        return workers
 
     def hear(self, worker: subprocess.Popen[str], most: int | None = None) -> None:
         """Read some replies, or all. Each id has the same reply in all processes."""

@@ -40,17 +40,17 @@ def serve(*signals: signal.Signals, timeout: float | None = 10.0) -> list[str]:
             for message in "ab":
                 await clerk.tell(message)
             loop = asyncio.get_running_loop()
-            for n, each in enumerate(signals):
-                loop.call_later(0.1 * (n + 1), signal.raise_signal, each)
+            for n, signal_number in enumerate(signals):
+                loop.call_later(0.1 * (n + 1), signal.raise_signal, signal_number)
             await system.serve(timeout=timeout)
             log.append("served")
             with pytest.raises(ActorStopped):
                 await clerk.ask("late")
 
-    before = [signal.getsignal(each) for each in (signal.SIGTERM, signal.SIGINT)]
+    before = [signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)]
     with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
-    assert [signal.getsignal(each) for each in (signal.SIGTERM, signal.SIGINT)] == before
+    assert [signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)] == before
     return log
 
 
@@ -62,7 +62,7 @@ def test_a_signal_lets_the_actors_finish(name: str) -> None:
     ]
 
 
-def test_a_second_signal_hurries() -> None:
+def test_a_second_signal_stops_the_system_at_once() -> None:
     assert serve(signal.SIGTERM, signal.SIGINT) == ["began a", "stopped", "served"]
 
 
@@ -87,7 +87,7 @@ def test_it_returns_when_somebody_else_has_shut_down() -> None:
 def test_a_signal_ends_all_systems_that_serve() -> None:
     async def main() -> None:
         async with ActorSystem() as one, ActorSystem() as other:
-            served = [asyncio.ensure_future(each.serve()) for each in (one, other)]
+            served = [asyncio.ensure_future(system.serve()) for system in (one, other)]
             await asyncio.sleep(0)
             await (await other.spawn(Clerk)).tell("a")  # so the first to serve ends first
             signal.raise_signal(signal.SIGTERM)

@@ -49,7 +49,7 @@ def run_and_close(main: Coroutine[Any, Any, Any]) -> None:
 
 
 async def use(system: ActorSystem) -> ActorRef[str]:
-    """Leave a handler that waits, with mail behind it."""
+    """Leave a handler that waits, with messages queued behind it."""
     ref = await system.spawn(Echo, "echo")
     await ref.tell("wait")
     await ref.tell("later")

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from effactor.interpreters import Simulation
 
-PATIENCE = 20.0
+TIMEOUT = 20.0
 """Seconds until a test that hangs has failed."""
 
 
@@ -81,7 +81,7 @@ async def turns_until(condition: Callable[[], bool]) -> None:
 
 
 async def in_thread(function: Callable[[], Any]) -> Any:
-    return await asyncio.wait_for(asyncio.to_thread(function), PATIENCE)
+    return await asyncio.wait_for(asyncio.to_thread(function), TIMEOUT)
 
 
 def run(body: Callable[[ActorSystem], Awaitable[Any]], **options: Any) -> Any:
@@ -101,17 +101,17 @@ def test_handlers_run_in_threads_of_their_dispatcher_one_at_a_time() -> None:
         name = Call(lambda _actor: threading.current_thread().name)
         return [set(await asyncio.gather(*[ref.ask(name) for _ in range(20)])) for ref in refs]
 
-    with ThreadPoolExecutor(1, "mine") as own:
-        thread, io, mine = run(body, dispatchers={"io": 2, "own": own})
+    with ThreadPoolExecutor(1, "mine") as executor:
+        thread, io, mine = run(body, dispatchers={"io": 2, "own": executor})
         assert all(name.startswith("effactor-thread") for name in thread)
         assert io <= {"effactor-io_0", "effactor-io_1"}
         assert mine == {"mine_0"}
-        # The user's executor goes on; the system's own ended with it.
-        assert own.submit(int).result(PATIENCE) == 0
+        # The user's executor still works; the system's own ended with it.
+        assert executor.submit(int).result(TIMEOUT) == 0
     alive = [t for t in threading.enumerate() if t.name.startswith("effactor-")]
-    for each in alive:
-        each.join(PATIENCE)
-        assert not each.is_alive()
+    for alive_thread in alive:
+        alive_thread.join(TIMEOUT)
+        assert not alive_thread.is_alive()
 
 
 def test_what_stands_in_for_an_actor_that_failed_to_start_uses_no_thread() -> None:
@@ -148,18 +148,18 @@ def test_workers_of_a_pool_block_at_the_same_time() -> None:
 
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(pool(Caller, 2), dispatcher="thread")
-        wait = Call(lambda _actor: both.wait(PATIENCE))
+        wait = Call(lambda _actor: both.wait(TIMEOUT))
         return await asyncio.gather(ref.ask(wait), ref.ask(wait))
 
     assert sorted(run(body)) == [0, 1]
 
 
-def test_the_loop_goes_on_while_a_handler_blocks() -> None:
+def test_the_loop_runs_while_a_handler_blocks() -> None:
     async def body(system: ActorSystem) -> Any:
         go = threading.Event()
         ref = await system.spawn(Caller, dispatcher="thread")
         other = await system.spawn(Caller)
-        blocked = asyncio.ensure_future(ref.ask(Call(lambda _actor: go.wait(PATIENCE))))
+        blocked = asyncio.ensure_future(ref.ask(Call(lambda _actor: go.wait(TIMEOUT))))
         assert await other.ask("hello") == "hello"
         go.set()
         return await blocked
@@ -177,10 +177,10 @@ def test_a_stop_now_waits_for_the_thread(overlapping: bool) -> None:
 
         def block(_actor: Caller) -> Any:
             began.set()
-            return go.wait(PATIENCE)
+            return go.wait(TIMEOUT)
 
         blocked = asyncio.ensure_future(ref.ask(Call(block)))
-        await in_thread(lambda: began.wait(PATIENCE))
+        await in_thread(lambda: began.wait(TIMEOUT))
         await ref.stop("now")
         for _ in range(20):
             await asyncio.sleep(0.0)
@@ -202,12 +202,12 @@ def test_work_that_no_thread_has_taken_up_is_cancelled() -> None:
 
         def block(_actor: Caller) -> Any:
             began.set()
-            return go.wait(PATIENCE)
+            return go.wait(TIMEOUT)
 
         one = await system.spawn(Caller, dispatcher="io")
         two = await system.spawn(Caller, dispatcher="io")
         blocked = asyncio.ensure_future(one.ask(Call(block)))
-        await in_thread(lambda: began.wait(PATIENCE))
+        await in_thread(lambda: began.wait(TIMEOUT))
         waiting = asyncio.ensure_future(two.ask("never"))
         await asyncio.sleep(0.0)
         await two.stop("now")
@@ -229,13 +229,13 @@ def test_a_thread_that_does_not_end_is_said_and_never_runs_beside_on_stopped(
 
     def block(_actor: Caller) -> Any:
         began.set()
-        go.wait(PATIENCE)
+        go.wait(TIMEOUT)
 
     async def main() -> Any:
         async with ActorSystem("sys") as system:
             ref = await system.spawn(lambda: actor, "slow", dispatcher="thread")
             blocked = asyncio.ensure_future(ref.ask(Call(block)))
-            # Not a wait of the loop's: its clock jumps while nothing is ready.
+            # Do not wait on the loop: its fake clock jumps while nothing is ready.
             await turns_until(began.is_set)
             await ref.stop("now")
             await asyncio.sleep(15.0)
@@ -267,9 +267,9 @@ def test_w15_threads_and_other_loops_tell_and_ask() -> None:
 
         def thread() -> Any:
             ref.tell_threadsafe("told")
-            got = ref.ask_threadsafe("asked").result(PATIENCE)
-            error = ref.ask_threadsafe(Call(fail)).exception(PATIENCE)
-            return got, type(error), asyncio.run(other())
+            reply = ref.ask_threadsafe("asked").result(TIMEOUT)
+            error = ref.ask_threadsafe(Call(fail)).exception(TIMEOUT)
+            return reply, type(error), asyncio.run(other())
 
         return await in_thread(thread)
 
@@ -287,7 +287,7 @@ def test_many_producers_lose_nothing_and_each_keeps_its_order() -> None:
         def produce(number: int) -> None:
             for n in range(messages):
                 ref.tell_threadsafe((number, n))
-            ref.ask_threadsafe((number, messages)).result(PATIENCE)
+            ref.ask_threadsafe((number, messages)).result(TIMEOUT)
 
         await asyncio.gather(*[in_thread(partial(produce, number)) for number in range(producers)])
         return actor.seen
@@ -309,16 +309,16 @@ def test_a_timeout_and_a_wrong_one() -> None:
         def thread() -> Any:
             with pytest.raises(ValueError, match="ask_threadsafe: timeout must be"):
                 ref.ask_threadsafe(1, timeout=-1.0)
-            return ref.ask_threadsafe(1, timeout=0.01).exception(PATIENCE)
+            return ref.ask_threadsafe(1, timeout=0.01).exception(TIMEOUT)
 
-        got = await in_thread(thread)
+        error = await in_thread(thread)
         await ref.stop("now")
-        return got
+        return error
 
     assert isinstance(run(body), AskTimeout)
 
 
-def test_to_cancel_the_future_is_to_withdraw_the_ask() -> None:
+def test_canceling_the_future_cancels_the_ask() -> None:
     async def body(system: ActorSystem) -> Any:
         go = asyncio.Event()
         seen: list[int] = []
@@ -336,16 +336,16 @@ def test_to_cancel_the_future_is_to_withdraw_the_ask() -> None:
             unheard = ref.ask_threadsafe(3)
             assert unheard.cancel()
             # From here on the others are in the mailbox.
-            assert other.ask_threadsafe("x").result(PATIENCE) == "x"
+            assert other.ask_threadsafe("x").result(TIMEOUT) == "x"
             assert second.cancel()
             system_of(system).loop.call_soon_threadsafe(go.set)
-            assert first.result(PATIENCE) is None
-            assert third.result(PATIENCE) is None
-            done, _ = concurrent.futures.wait([first, second, third, unheard], PATIENCE)
+            assert first.result(TIMEOUT) is None
+            assert third.result(TIMEOUT) is None
+            done, _ = concurrent.futures.wait([first, second, third, unheard], TIMEOUT)
             return len(done), second.cancelled()
 
-        got = await in_thread(thread)
-        return got, seen
+        result = await in_thread(thread)
+        return result, seen
 
     assert run(body) == ((4, True), [0, 2])
 
@@ -366,7 +366,7 @@ def test_a_full_mailbox_is_the_asker_s_error_and_a_dead_letter_of_a_tell() -> No
         await ref.tell(1)
 
         def thread() -> Any:
-            error = ref.ask_threadsafe(2).exception(PATIENCE)
+            error = ref.ask_threadsafe(2).exception(TIMEOUT)
             ref.tell_threadsafe(3)
             return error
 
@@ -374,7 +374,7 @@ def test_a_full_mailbox_is_the_asker_s_error_and_a_dead_letter_of_a_tell() -> No
         await asyncio.sleep(0.0)
         go.set()
         await first
-        return error, [letter.message for letter in system.dead_letters]
+        return error, [dead_letter.message for dead_letter in system.dead_letters]
 
     error, dead = run(body)
     assert isinstance(error, MailboxFull)
@@ -391,10 +391,10 @@ def test_after_a_shutdown_and_after_its_loop() -> None:
 
         def thread() -> Any:
             ref.tell_threadsafe("late")
-            return ref.ask_threadsafe("late").exception(PATIENCE)
+            return ref.ask_threadsafe("late").exception(TIMEOUT)
 
         error = await in_thread(thread)
-        return error, [letter.message for letter in system.dead_letters]
+        return error, [dead_letter.message for dead_letter in system.dead_letters]
 
     error, dead = asyncio.run(main())
     assert isinstance(error, ActorStopped)
@@ -415,13 +415,13 @@ def test_an_ask_whose_loop_closes_before_it_is_heard_fails() -> None:
 
     system, ref = loop.run_until_complete(main())
     with ThreadPoolExecutor(1) as executor:
-        promised = executor.submit(ref.ask_threadsafe, "unheard").result(PATIENCE)
-        executor.submit(ref.tell_threadsafe, "untold").result(PATIENCE)
+        promised = executor.submit(ref.ask_threadsafe, "unheard").result(TIMEOUT)
+        executor.submit(ref.tell_threadsafe, "untold").result(TIMEOUT)
         assert not promised.done()
         loop.close()
         gc.collect()
-        assert isinstance(promised.exception(PATIENCE), ActorStopped)
-        assert [letter.message for letter in system.dead_letters] == ["untold"]
+        assert isinstance(promised.exception(TIMEOUT), ActorStopped)
+        assert [dead_letter.message for dead_letter in system.dead_letters] == ["untold"]
 
 
 def test_on_its_own_thread_a_threadsafe_ask_is_an_error() -> None:
@@ -476,7 +476,7 @@ async def _items(stream: Any) -> list[Any]:
     return [item async for item in stream]
 
 
-# Every public way that belongs to the loop: of the system, a ref, a context, the registry.
+# The public methods of a system, a ref, a context and the registry that only work on the loop.
 AWAITED: dict[str, Callable[[Any], Awaitable[Any]]] = {
     "ref.ask": lambda t: t.ref.ask("x"),
     "ref.ask, timeout": lambda t: t.ref.ask("x", timeout=1.0),
@@ -540,7 +540,7 @@ CALLED: dict[str, Callable[[Any], Any]] = {
     "context.unbecome": lambda t: t.context.unbecome(),
     "context.unstash_all": lambda t: t.context.unstash_all(),
 }
-# What may be read anywhere.
+# What any thread may read.
 READ: dict[str, Callable[[Any], Any]] = {
     "ref": lambda t: (t.ref.path, t.ref.name, t.ref.is_alive, t.ref.free_ask("x")),
     "context": lambda t: (t.context.self_ref, t.context.parent, t.context.children),
@@ -555,7 +555,7 @@ READ: dict[str, Callable[[Any], Any]] = {
 
 
 class Things:
-    """What the tables are about, made on the loop."""
+    """The objects that the tables above use. They are made on the loop."""
 
     async def make(self, system: ActorSystem) -> None:
         self.system = system
@@ -626,7 +626,7 @@ def test_each_way_that_belongs_to_the_loop_is_refused_elsewhere(where: str, what
     async def body(system: ActorSystem) -> Any:
         await things.make(system)
         if where == "handler":
-            await asyncio.wait_for(things.threaded.ask(Call(misuse)), PATIENCE)
+            await asyncio.wait_for(things.threaded.ask(Call(misuse)), TIMEOUT)
         else:
             await in_thread(misuse)
         assert await things.ref.ask("after") == "after"
@@ -635,7 +635,7 @@ def test_each_way_that_belongs_to_the_loop_is_refused_elsewhere(where: str, what
 
     began = time.monotonic()
     assert run(body) == ["after"]
-    assert time.monotonic() - began < PATIENCE / 4  # nothing was left behind
+    assert time.monotonic() - began < TIMEOUT / 4  # nothing was left behind
 
 
 @pytest.mark.parametrize("what", READ)
@@ -644,9 +644,9 @@ def test_what_only_reads_is_fine_anywhere(what: str) -> None:
 
     async def body(system: ActorSystem) -> Any:
         await things.make(system)
-        got = await in_thread(partial(READ[what], things))
+        value = await in_thread(partial(READ[what], things))
         await things.end()
-        return got
+        return value
 
     assert run(body)
 
@@ -673,7 +673,7 @@ def test_what_a_thread_tells_does_not_count_as_done_in_it() -> None:
         parent: ActorRef[Any] = await system.spawn(Parent)
 
         def ask(_actor: Caller) -> Any:
-            return parent.ask_threadsafe("x").result(PATIENCE)
+            return parent.ask_threadsafe("x").result(TIMEOUT)
 
         return await ref.ask(Call(ask))
 
@@ -701,8 +701,6 @@ def test_another_loop_on_the_same_thread_is_refused_and_nothing_is_lost() -> Non
         system, ref = first.run_until_complete(begin())
         ref.tell_nowait("between two runs of its loop")
         first.run_until_complete(asyncio.sleep(0.0))
-        # For a moment after its turn an idle actor is asked on the asker's stack.
-        system_of(system).deadline = 0.0
         second.run_until_complete(misuse(ref))
         assert first.run_until_complete(end(system, ref))[0] == "between two runs of its loop"
     finally:

@@ -194,8 +194,8 @@ async def test_the_task_that_has_asked_last_is_not_kept_alive(machine: Machine) 
     ref = await computing(machine)
     task = asyncio.create_task(ref.ask(0))
     await task
-    known = weakref.ref(task)
+    task_reference = weakref.ref(task)
     del task
     await asyncio.sleep(0)
     gc.collect()
-    assert known() is None
+    assert task_reference() is None

@@ -243,7 +243,7 @@ async def test_a_crash_from_a_tell_restarts_the_actor_too(system: ActorSystem, k
     assert await ref.ask(Add(4)) == 7
 
 
-async def test_a_timed_out_ask_fails_and_its_handler_goes_on(system: ActorSystem) -> None:
+async def test_a_timed_out_ask_fails_and_its_handler_continues(system: ActorSystem) -> None:
     ref = await system.spawn(Coroutines)
     with pytest.raises(AskTimeout, match=r"/sim/Coroutines#1 did not reply .* within 1 s"):
         await ref.ask(Slow(5.0), timeout=1.0)
@@ -280,7 +280,7 @@ async def test_an_unhandled_message_is_an_error_that_lists_what_is_handled(
     await ref.tell(2.5)
     assert await ref.ask(Add(1)) == 1
     assert type(failure) is Unhandled
-    assert [letter.message for letter in system.dead_letters] == [2.5]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [2.5]
 
 
 async def test_an_actor_without_handlers_says_how_to_add_one(system: ActorSystem) -> None:
@@ -303,7 +303,7 @@ async def test_an_ask_to_a_stopped_actor_says_who_stopped_it(system: ActorSystem
     failure = (await system.run_free(free_ask(ref, Add(1)).attempt())).failure()
     await ref.tell(Add(2))
     assert type(failure) is ActorStopped
-    assert [letter.message for letter in system.dead_letters] == [Add(2)]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Add(2)]
 
 
 def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
@@ -314,9 +314,9 @@ def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
         await system.run_free(free_tell(nobody, Add(1)))
         return str(failure), len(system.dead_letters)
 
-    text, letters = world.run(body)
+    text, dead_letters = world.run(body)
     assert text.startswith("/sim/inventroy does not exist (did you mean /inventory?)")
-    assert letters == 1
+    assert dead_letters == 1
 
 
 async def test_an_ask_that_may_wait_for_ever_learns_that_nobody_is_there(
@@ -342,7 +342,7 @@ def test_a_ref_of_another_system_is_told_apart(world: World) -> None:
             await first.join()
             await system.spawn(Plain, "till")  # of another incarnation
             await system.run_free(free_tell(ref, Add(1)))
-            for operation in (free_stop(ref), free_join(ref)):  # which cannot fail
+            for operation in (free_stop(ref), free_join(ref)):  # these operations cannot fail
                 with pytest.raises(RuntimeError) as caught:
                     await system.run_free(operation)
                 told.append(str(caught.value))
@@ -350,7 +350,7 @@ def test_a_ref_of_another_system_is_told_apart(world: World) -> None:
             await ref.join()
             for operation in (free_stop(ref), free_join(ref)):
                 await system.run_free(operation)
-        return [*told, *(letter.reason for letter in system.dead_letters)]
+        return [*told, *(dead_letter.reason for dead_letter in system.dead_letters)]
 
     for text in world.run(body):
         assert "is not the actor of this ref: the ref belongs to the system /other" in text
@@ -458,8 +458,8 @@ def test_a_program_in_a_handler_runs_as_that_actor(world: World) -> None:
         ref = await system.spawn(Selfish, "me")
         return (ref, ref, "me"), await ref.ask("who?")
 
-    expected, found = world.run(body)
-    assert expected == found
+    expected, actual = world.run(body)
+    assert expected == actual
 
 
 class RunsInside(Actor[Forward]):
@@ -490,7 +490,7 @@ class Shouted(Actor):
 
 
 def test_the_chained_form_of_a_workflow(world: World) -> None:
-    """Ask, change the answer, tell it, stop: every step hangs on the one before."""
+    """Ask, change the answer, tell it, stop: each step depends on the one before."""
 
     def workflow(ref: ActorRef) -> Any:
         return (
@@ -500,17 +500,17 @@ def test_the_chained_form_of_a_workflow(world: World) -> None:
             .flatMap(lambda _: ref.free_stop())
         )
 
-    made: list[Shouted] = []
+    instances: list[Shouted] = []
 
     def make() -> Shouted:
-        made.append(Shouted())
-        return made[-1]
+        instances.append(Shouted())
+        return instances[-1]
 
     async def body(system: ActorSystem) -> Any:
         worker_ref = await system.spawn(make, "worker")
         result = await system.run_free(workflow(worker_ref))
         await worker_ref.join()
-        return result, made[0].heard
+        return result, instances[0].heard
 
     assert world.run(body) == (None, ["hello", "HELLO"])
 

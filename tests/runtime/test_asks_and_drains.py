@@ -1,6 +1,6 @@
 """An ask always completes and a drain always ends, whatever went wrong, in every world.
 
-The items 1 to 4, 9 and 12 of what agent frameworks over asyncio got wrong.
+The numbers in the names are those of tests/seeds/weaknesses.md: O1 to O4, O9 and O12.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Work(Message[Any]):
 
 @dataclass(frozen=True)
 class Break(Message[None]):
-    """Raise; or, if cancelled, raise something else than that."""
+    """Makes the handler raise. If it is canceled, it raises another error than that."""
 
     seconds: float = 0.0
 
@@ -242,15 +242,16 @@ async def test_o03_a_failing_factory_does_not_starve_the_others(system: ActorSys
     outcomes: list[Any] = await asyncio.gather(*spawns, return_exceptions=True)
     first, second, third = outcomes
     assert isinstance(second, ValueError)
-    assert [await first.ask(Work(1)), await third.ask(Work(2))] == [1, 2]
+    assert await first.ask(Work(1)) == 1
+    assert await third.ask(Work(2)) == 2
 
 
 def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> None:
-    made: list[Worker] = []
+    instances: list[Worker] = []
 
     class Counted(Worker):
         def __init__(self) -> None:
-            made.append(self)
+            instances.append(self)
 
         async def on_started(self) -> None:
             await asyncio.sleep(1)
@@ -264,7 +265,7 @@ def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> N
         return await refs[0].ask(Work())
 
     assert world.run(body) == 0
-    assert len(made) == 1
+    assert len(instances) == 1
 
 
 # ---------------------------------------------------------------- 9: tokens
@@ -328,7 +329,7 @@ def alive(*kinds: type[Any]) -> int:
 
 @dataclass(frozen=True)
 class Bulky(Message[Any]):
-    """Is counted. The reply takes its time."""
+    """A message whose instances are counted. Its reply is slow."""
 
 
 class Slow(Actor[Bulky]):
@@ -337,7 +338,7 @@ class Slow(Actor[Bulky]):
 
 
 @pytest.mark.parametrize("how", ["cancel", "timeout", "token"])
-def test_o12_asks_that_were_given_up_leave_nothing(world: World, how: str) -> None:
+def test_o12_abandoned_asks_leave_nothing(world: World, how: str) -> None:
     async def body(system: ActorSystem) -> Any:
         slow = await system.spawn(Slow)
         token = CancellationToken()

@@ -30,7 +30,7 @@ class Slow(Actor[str]):
 
 
 class Asking(Actor[int | str]):
-    """Waits for a number of seconds; a text it asks the slow one, and notes what came of that."""
+    """Sleeps if the message is a number. A text it forwards as an ask, and notes the result."""
 
     def __init__(self, slow: ActorRef[str], ends: list[str]) -> None:
         self.slow = slow
@@ -83,7 +83,7 @@ def test_an_ask_without_a_limit_waits_for_a_pool_as_long_as_it_takes() -> None:
 
 
 class Lasting(Actor[float | ActorRef[Any]]):
-    """Waits for a number of seconds; a ref is that of the actor to stop."""
+    """Sleeps if the message is a number. If it is a ref, stops that actor."""
 
     @handler
     async def wait(self, message: float) -> float:
@@ -102,15 +102,15 @@ OVERLAPPING: dict[str, tuple[Any, dict[str, Any]]] = {
     "pool": (pool(Lasting, 2), {}),
     "concurrency": (Lasting, {"concurrency": 2}),
 }
-with_both = pytest.mark.parametrize(("made", "how"), OVERLAPPING.values(), ids=OVERLAPPING)
+with_both = pytest.mark.parametrize(("factory", "how"), OVERLAPPING.values(), ids=OVERLAPPING)
 
 
 @with_both
 def test_an_ask_that_is_refused_occupies_nobody(
-    world: World, made: Any, how: dict[str, Any]
+    world: World, factory: Any, how: dict[str, Any]
 ) -> None:
     async def body(system: ActorSystem) -> float:
-        ref = await system.spawn(made, **how)
+        ref = await system.spawn(factory, **how)
         for _ in range(3):
             with pytest.raises(ValueError, match="timeout"):
                 await ref.ask(1.0, timeout=-1)
@@ -122,10 +122,10 @@ def test_an_ask_that_is_refused_occupies_nobody(
 
 @with_both
 def test_a_handler_that_stops_its_actor_gets_no_more_replies_from_it(
-    world: World, made: Any, how: dict[str, Any]
+    world: World, factory: Any, how: dict[str, Any]
 ) -> None:
     async def body(system: ActorSystem) -> str:
-        ref = await system.spawn(made, **how)
+        ref = await system.spawn(factory, **how)
         answer: str = await ref.ask(ref)
         return answer
 
@@ -146,7 +146,7 @@ async def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(
             return message
 
     last: ActorRef[Any] | None = None
-    for _ in range(40):  # the time must not double with each
+    for _ in range(40):  # the time must not double with each round
         last = await system.spawn(pool(partial(Passing, last), 1))
     assert last is not None
     answer: str = await last.ask("through")
@@ -201,9 +201,9 @@ def test_become_concerns_the_messages_that_wait(world: World, kind: str) -> None
     log: list[Any] = []
 
     async def body(system: ActorSystem) -> None:
-        made: Any = lambda: Changing(log)  # noqa: E731
+        factory: Any = lambda: Changing(log)  # noqa: E731
         ref = await system.spawn(
-            pool(made, 1) if kind == "pool" else made, **SETTINGS.get(kind, {})
+            pool(factory, 1) if kind == "pool" else factory, **SETTINGS.get(kind, {})
         )
         for message in (1, "change", 2, 3):
             await ref.tell(message)
@@ -264,12 +264,12 @@ def test_a_restart_lets_an_ask_come_back_through_bounded_mailboxes() -> None:
         async def on_receive(self, message: str) -> None:
             if message == "fail":
                 raise OSError(message)
-            if message != "go on":
+            if message != "pass it on":
                 await failed.wait()
             if message == "be busy":
                 await asyncio.sleep(0.01)
             elif message == "begin" or self.index:
-                await ring[(self.index + 1) % len(ring)].ask("go on")
+                await ring[(self.index + 1) % len(ring)].ask("pass it on")
 
     async def main() -> None:
         async with ActorSystem() as system:
@@ -290,7 +290,7 @@ def test_a_restart_lets_an_ask_come_back_through_bounded_mailboxes() -> None:
 
 
 class Beating(Actor[str]):
-    """Its first handler leaves a task behind that goes on asking the actor."""
+    """Its first handler leaves a task behind that keeps asking the actor."""
 
     def __init__(self, log: list[str]) -> None:
         self.log = log

@@ -69,7 +69,7 @@ class Fail(Message[Any]):
 
 @dataclass(frozen=True)
 class Again(Message[Any]):
-    """Ask oneself, after so many seconds, so many times nested."""
+    """Makes the actor sleep and then ask itself, nested to a given depth."""
 
     seconds: float = 0.0
     depth: int = 1
@@ -230,7 +230,7 @@ def test_a_reentrant_actor_may_ask_itself_in_a_program(world: World) -> None:
         ref: ActorRef[Any] = await system.spawn(lambda: Hub(Log()), concurrency=3)
         return await ref.ask(Perform(twice))
 
-    assert world.run(body) == (("a", 1), ("b", 1)) or world.run(body) == [("a", 1), ("b", 1)]
+    assert list(world.run(body)) == [("a", 1), ("b", 1)]
 
 
 @dataclass(frozen=True)
@@ -330,11 +330,11 @@ async def test_a_started_instance_may_be_reentrant_too(system: ActorSystem) -> N
     log = Log()
     ref = await Hub(log).start(concurrency=2)
     other = await Wide(log).start()
-    got = await asyncio.gather(ref.ask(Again(1.0)), other.ask(Again(1.0)))
-    for each in (ref, other):
-        await each.stop()
-        await each.join()
-    assert list(got) == [1, 2]
+    replies = await asyncio.gather(ref.ask(Again(1.0)), other.ask(Again(1.0)))
+    for actor in (ref, other):
+        await actor.stop()
+        await actor.join()
+    assert list(replies) == [1, 2]
 
 
 # ------------------------------------------------------------ deadlocks
@@ -352,10 +352,10 @@ def test_w33_asks_that_nobody_is_left_to_handle_are_a_deadlock(world: World) -> 
     assert "declare reentrant=True" in str(error)
 
 
-async def test_a_drain_ends_although_an_ask_that_was_given_up_still_waits(
+async def test_a_drain_ends_although_an_abandoned_ask_still_waits(
     system: ActorSystem,
 ) -> None:
-    """Looking whether the system rests must leave the actor turns to take its mail."""
+    """The checks whether the system is idle must leave the actor turns for its messages."""
     ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
     assert isinstance(await outcome(ref.ask(Again(0.1, 2))), Deadlock)
     began = asyncio.get_running_loop().time()
@@ -369,9 +369,9 @@ def test_both_handlers_of_two_may_not_ask_their_own_actor(world: World) -> None:
         asks = [ref.ask(Again(1.0)), ref.ask(Again(1.0))]
         return await asyncio.gather(*asks, return_exceptions=True)
 
-    got = world.run(body)
+    results = world.run(body)
     # One of them is refused; then there is room for the other.
-    assert sorted(type(each).__name__ for each in got) == ["Deadlock", "int"]
+    assert sorted(type(result).__name__ for result in results) == ["Deadlock", "int"]
 
 
 async def test_a_full_actor_that_waits_for_another_is_no_deadlock(system: ActorSystem) -> None:
@@ -396,10 +396,10 @@ def test_only_the_ask_whose_handler_fails_fails(world: World) -> None:
         new = begin(ref.ask(Nap(1.0, "new")))
         await asyncio.sleep(1.0)
         assert "begin new" not in log.events
-        got = await slow, await new
+        replies = await slow, await new
         await ref.stop()
         await ref.join()
-        return got
+        return replies
 
     assert world.run(body) == (("slow", 1), ("new", 2))
     assert log.events == [
@@ -488,16 +488,16 @@ def test_tasks_of_a_handler_and_those_it_asks_may_ask_back_during_a_restart(worl
         assert isinstance(await outcome(ref.ask(Fail())), ValueError)
         loop = asyncio.get_running_loop()
         began = loop.time()
-        got = await asyncio.gather(*asks)
+        replies = await asyncio.gather(*asks)
         assert loop.time() - began < 5
-        return got, await ref.ask(Nap(0.0, "new"))
+        return replies, await ref.ask(Nap(0.0, "new"))
 
-    got, new = world.run(body)
-    assert got == [[("a", 1), ("b", 1)], ("back", 1)]
+    replies, new = world.run(body)
+    assert replies == [[("a", 1), ("b", 1)], ("back", 1)]
     assert new == ("new", 2)
 
 
-def test_a_restart_that_waits_for_long_keeps_no_mail_waiting(world: World) -> None:
+def test_a_restart_that_waits_for_long_keeps_no_message_waiting(world: World) -> None:
     log = Log()
 
     async def body(system: ActorSystem) -> Any:
@@ -509,11 +509,11 @@ def test_a_restart_that_waits_for_long_keeps_no_mail_waiting(world: World) -> No
         meanwhile = await ref.ask(Nap(0.0, "meanwhile"))
         took = asyncio.get_running_loop().time() - began
         ends = await slow, await ref.ask(Nap(0.0, "new"))
-        # The next restart has as much patience again.
+        # The next restart has the whole grace period again.
         slow = begin(ref.ask(Nap(5.0)))
         await asyncio.sleep(1.0)
         assert isinstance(await outcome(ref.ask(Fail())), ValueError)
-        assert await ref.ask(Nap(0.0, "patient")) == ("patient", 3)
+        assert await ref.ask(Nap(0.0, "after the restart")) == ("after the restart", 3)
         await slow
         return meanwhile, took, *ends
 
@@ -521,7 +521,7 @@ def test_a_restart_that_waits_for_long_keeps_no_mail_waiting(world: World) -> No
     assert meanwhile == ("meanwhile", 1)
     assert slow == ("slow", 1)
     assert new == ("new", 2)
-    assert took == pytest.approx(10.0, abs=0.5) or took < 10.5
+    assert took < 10.5
 
 
 def test_a_task_that_never_stops_sending_holds_up_no_restart(world: World) -> None:
@@ -549,7 +549,7 @@ def test_a_task_that_never_stops_sending_holds_up_no_restart(world: World) -> No
     assert world.run(body) == 2
 
 
-def test_who_gives_up_during_a_restart_leaves_no_message(world: World) -> None:
+def test_a_sender_that_times_out_during_a_restart_leaves_no_message(world: World) -> None:
     log = Log()
 
     async def body(system: ActorSystem) -> None:
@@ -559,12 +559,12 @@ def test_who_gives_up_during_a_restart_leaves_no_message(world: World) -> None:
         assert isinstance(await outcome(ref.ask(Fail())), ValueError)
         await ref.tell(Nap(0.0, "told"))
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(ref.tell(Nap(0.0, "given up")), 1)
+            await asyncio.wait_for(ref.tell(Nap(0.0, "timed out")), 1)
         await slow
 
     world.run(body)
     assert "begin told" in log.events
-    assert "begin given up" not in log.events
+    assert "begin timed out" not in log.events
 
 
 # ------------------------------------------------------------ stops
@@ -600,9 +600,9 @@ def test_a_stop_after_the_current_ones_refuses_what_waits(world: World) -> None:
         await ref.join()
         return [await outcome(nap) for nap in naps]
 
-    got = world.run(body)
-    assert sum(isinstance(each, tuple) for each in got) == 2
-    assert sum(isinstance(each, ActorStopped) and not each.delivered for each in got) == 2
+    results = world.run(body)
+    assert sum(isinstance(result, tuple) for result in results) == 2
+    assert sum(isinstance(result, ActorStopped) and not result.delivered for result in results) == 2
     assert log.events[-1] == "stopped 1"
 
 
@@ -625,9 +625,9 @@ def test_a_stop_now_cancels_every_handler(world: World, first: Any) -> None:
         took = asyncio.get_running_loop().time() - began
         return took, [await outcome(nap) for nap in naps]
 
-    took, got = world.run(body)
+    took, results = world.run(body)
     assert took < 1
-    assert all(isinstance(each, ActorStopped) and each.delivered for each in got)
+    assert all(isinstance(result, ActorStopped) and result.delivered for result in results)
     assert log.events[-3:] in (
         ["end 0", "end 1", "stopped 1"],
         ["end 1", "end 0", "stopped 1"],
@@ -647,17 +647,17 @@ def test_shutdown_ends_actors_whose_handlers_overlap(world: World, mode: Any) ->
         await system.shutdown(mode, timeout=None)
         return [await outcome(ask) for ask in (*asks, *more)]
 
-    got = world.run(body)
+    results = world.run(body)
     assert log.events[-1] == "stopped 1"
     if mode == "drain":
-        assert got[:2] == [("a", 1), ("b", 1)]
-        assert got[3:] == [(n, 1) for n in range(3)]
-        assert got[2] == 1
+        assert results[:2] == [("a", 1), ("b", 1)]
+        assert results[3:] == [(n, 1) for n in range(3)]
+        assert results[2] == 1
     elif mode == "after_current":
-        assert got[:2] == [("a", 1), ("b", 1)]
-        assert all(isinstance(each, ActorStopped) for each in got[2:])
+        assert results[:2] == [("a", 1), ("b", 1)]
+        assert all(isinstance(result, ActorStopped) for result in results[2:])
     else:
-        assert all(isinstance(each, ActorStopped) for each in got)
+        assert all(isinstance(result, ActorStopped) for result in results)
 
 
 def test_a_shutdown_in_a_handler_s_gather_is_an_error(world: World) -> None:
@@ -697,8 +697,8 @@ def test_what_ignores_its_end_is_left_behind(world: World) -> None:
         assert not system_of(system).cells
         return [await outcome(ask) for ask in asks]
 
-    got = world.run(body)
-    assert all(isinstance(each, ActorStopped) and each.delivered for each in got), got
+    results = world.run(body)
+    assert all(isinstance(result, ActorStopped) and result.delivered for result in results), results
     assert ended.count("closed") == 3
 
 
@@ -767,19 +767,19 @@ starts = contextvars.ContextVar("starts", default=0)
 
 
 class Api(Actor[str]):
-    """Says which user it finds, after how many starts, and leaves another one."""
+    """Replies with the user in the context variable and its count of starts; sets a new user."""
 
     def on_started(self) -> None:
         starts.set(starts.get() + 1)
 
     @handler
     async def request(self, name: str) -> tuple[str, int, str]:
-        found = user.get()
+        earlier_user = user.get()
         user.set(name)
         if name == "mallory":
             raise ValueError(name)
         await asyncio.sleep(0.1)
-        return found, starts.get(), user.get()
+        return earlier_user, starts.get(), user.get()
 
 
 @pytest.mark.parametrize(
@@ -806,7 +806,7 @@ def test_overlapping_handlers_begin_with_the_context_variables_of_on_started(
         assert before[-1][0] in names
         return
     assert before == [("who spawned it", 1, name) for name in [*names, "eve"]]
-    assert {found for found, _starts, _user in after} == {"who spawned it"}
+    assert {first_user for first_user, _starts, _user in after} == {"who spawned it"}
     assert {restarts for _found, restarts, _user in after} <= {1, 2}
 
 
@@ -816,13 +816,15 @@ async def test_a_worker_that_is_asked_itself_begins_with_the_variables_of_on_sta
     class Worker(Actor[str]):
         @handler
         def request(self, name: str) -> tuple[str, ActorRef[Any]]:
-            found = user.get()
+            earlier_user = user.get()
             user.set(name)
-            return found, self.context.self_ref
+            return earlier_user, self.context.self_ref
 
     _found, worker = await (await system.spawn(pool(Worker, 1))).ask("alice")
     answers = await asyncio.gather(*(worker.ask(name) for name in ["bob", "carl"]))
-    assert [found for found, _worker in [*answers, await worker.ask("dan")]] == ["nobody"] * 3
+    assert [first_user for first_user, _worker in [*answers, await worker.ask("dan")]] == [
+        "nobody"
+    ] * 3
 
 
 async def test_children_belong_to_the_actor_and_end_with_it(system: ActorSystem) -> None:
@@ -883,7 +885,7 @@ async def test_stash_and_unstash_keep_the_order_and_the_limit(system: ActorSyste
     ref: ActorRef[Any] = await system.spawn(Gate, "gate", concurrency=2)
     naps = [begin(ref.ask(Nap(1.0, n))) for n in range(5)]
     await asyncio.sleep(1.0)
-    # Its own handler goes on while what it has put back is handled.
+    # Its own handler continues while the messages that it has unstashed are handled.
     assert await ref.ask(Again(1.5)) == 1
     assert await asyncio.gather(*naps) == list(range(5))
     assert await ref.ask(Count()) == 2
@@ -939,14 +941,14 @@ def test_become_counts_from_the_next_message_on(world: World) -> None:
             self.context.become(self.new)
 
     async def body(system: ActorSystem) -> Any:
-        got: list[Any] = []
+        results: list[Any] = []
         for change in (Perform(None), Run(None)):
             ref: ActorRef[Any] = await system.spawn(Switch, reentrant=True)
             slow = begin(ref.ask(Nap(2.0)))
             await asyncio.sleep(1.0)
             await ref.ask(change)
-            got += [await ref.ask(Nap(0.0)), await slow]
-        return got
+            results += [await ref.ask(Nap(0.0)), await slow]
+        return results
 
     assert world.run(body) == ["new", "old", "new", "old"]
 
@@ -1004,10 +1006,10 @@ def test_a_timed_out_ask_leaves_its_handler_and_the_others_alone(world: World) -
         other = begin(ref.ask(Nap(60.0, "other")))
         await until(lambda: log.running == 2)
         waiting = begin(ref.ask(Nap(0.0, "waiting"), timeout=3.0))
-        got = [await outcome(task) for task in (impatient, waiting, other)]
+        results = [await outcome(task) for task in (impatient, waiting, other)]
         await ref.stop()
         await ref.join()
-        return got
+        return results
 
     impatient, waiting, other = world.run(body)
     assert isinstance(impatient, AskTimeout)
@@ -1027,8 +1029,8 @@ def test_a_token_cancels_just_the_handler_of_its_ask(world: World) -> None:
         others = [begin(ref.ask(Nap(5.0, n))) for n in range(3)]
         await until(lambda: log.running == 4)
         token.cancel("enough")
-        got = await outcome(cancelled)
-        return got, await asyncio.gather(*others), await ref.ask(Nap(0.0, "next"))
+        result = await outcome(cancelled)
+        return result, await asyncio.gather(*others), await ref.ask(Nap(0.0, "next"))
 
     cancelled, others, following = world.run(body)
     assert isinstance(cancelled, AskCancelled)
@@ -1068,8 +1070,8 @@ def test_asyncio_timeouts_and_task_groups_of_several_handlers_do_not_mix(world: 
         asks = [ref.ask(Run(what)) for what in (limited, group, failing)]
         return await asyncio.gather(*asks, ref.ask(Nap(4.0, "nap")))
 
-    got = world.run(body)
-    assert got == ["late", ("one", ("two", 1)), "failed", ("nap", 1)]
+    results = world.run(body)
+    assert results == ["late", ("one", ("two", 1)), "failed", ("nap", 1)]
 
 
 # ------------------------------------------------------------ mailboxes, middleware, events
@@ -1085,13 +1087,13 @@ def test_a_bounded_mailbox_holds_what_no_handler_has_taken(world: World, overflo
         first = [begin(ref.ask(Nap(5.0, n))) for n in range(2)]
         await until(lambda: log.running == 2)
         rest = [begin(ref.ask(Nap(1.0, n))) for n in range(2, 6)]
-        got = await asyncio.gather(*first, *rest, return_exceptions=True)
+        results = await asyncio.gather(*first, *rest, return_exceptions=True)
         await ref.stop()
         await ref.join()
-        return got
+        return results
 
-    got = world.run(body)
-    handled = [each for each in got if not isinstance(each, MailboxFull)]
+    results = world.run(body)
+    handled = [result for result in results if not isinstance(result, MailboxFull)]
     assert handled[:2] == [(0, 1), (1, 1)]
     assert len(handled) == (6 if overflow == "block" else 4)
     assert log.peak == 2
@@ -1137,10 +1139,10 @@ def test_middleware_and_listeners_see_each_message(world: World) -> None:
     world.run(body)
     assert sorted(middleware.seen[:3]) == [("in", n) for n in range(3)]
     assert middleware.seen[3:] == [("out", n) for n in (2, 1, 0)]
-    kinds: list[Any] = [type(each) for each in heard]
+    kinds: list[Any] = [type(event) for event in heard]
     for kind in (events.Sent, events.Delivered, events.Replied):
         assert kinds.count(kind) == 3
-    spans = {each.span for each in heard}
+    spans = {event.span for event in heard}
     assert len(spans) == 3
 
 
@@ -1244,9 +1246,9 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
         looks = 0
 
         def __iter__(self) -> Iterator[Any]:
-            for each in super().__iter__():
+            for item in super().__iter__():
                 self.looks += 1
-                yield each
+                yield item
 
     async def main() -> int:
         async with ActorSystem() as system:
@@ -1272,9 +1274,9 @@ def test_a_crash_ends_every_ask_and_runs_no_finally() -> None:
         naps = [begin(ref.ask(Nap(5.0, n))) for n in range(5)]
         await until(lambda: log.running == 3)
         sim.crash(ref)
-        got = [await outcome(nap) for nap in naps]
-        assert all(isinstance(each, ActorStopped) for each in got), got
-        assert sum(each.delivered for each in got) == 3
+        results = [await outcome(nap) for nap in naps]
+        assert all(isinstance(result, ActorStopped) for result in results), results
+        assert sum(result.delivered for result in results) == 3
         assert not [event for event in log.events if str(event).startswith(("end", "stopped"))]
 
     # On a network without bounds a nap may end before three have begun.
@@ -1289,9 +1291,9 @@ def test_in_every_order_no_message_is_lost_and_no_more_than_n_are_handled_at_onc
         sim.always(lambda: log.running <= 2, reads=(ref,), name="two at once")
         asks = [begin(ref.ask(Nap(0.1 * n, n))) for n in range(3)]
         asks += [begin(ref.ask(Fail(0.1))), begin(ref.ask(Nap(0.0, 3)))]
-        got = [await outcome(ask) for ask in asks]
-        assert [each[0] for each in got if isinstance(each, tuple)] == [0, 1, 2, 3]
-        assert sum(isinstance(each, ValueError) for each in got) == 1
+        results = [await outcome(ask) for ask in asks]
+        assert [result[0] for result in results if isinstance(result, tuple)] == [0, 1, 2, 3]
+        assert sum(isinstance(result, ValueError) for result in results) == 1
         await ref.stop()
         await ref.join()
         assert log.events.count("made") == log.events.count("stopped 1") + log.events.count(

@@ -88,9 +88,15 @@ def test_cancel_is_at_once_and_says_whether_it_was_in_time(world: World) -> None
             late = self.context.schedule_once(1, Tick(2), other)
             again = self.context.every(2, Tick(3), other)
             await asyncio.sleep(5)
-            found = [early.cancel(), early.cancel(), late.cancel(), again.cancel(), again.cancel()]
+            canceled = [
+                early.cancel(),
+                early.cancel(),
+                late.cancel(),
+                again.cancel(),
+                again.cancel(),
+            ]
             await asyncio.sleep(50)
-            return found
+            return canceled
 
         return await clock.ask(cancels)
 
@@ -165,12 +171,12 @@ def test_what_nobody_hears_is_a_dead_letter(world: World) -> None:
         by_path = await clock.ask(begin)
         await other.stop()
         await asyncio.sleep(70)
-        letters = sorted((d.message.n, d.target) for d in system.dead_letters)
+        dead_letters = sorted((d.message.n, d.target) for d in system.dead_letters)
         left = len(system_of(system).timers)
         assert by_path.cancel()
-        return letters, left
+        return dead_letters, left
 
-    # The timer of a ref whose actor can never come back ends; that of a path goes on.
+    # The timer of a ref whose actor can never come back ends; that of a path continues.
     expected = [(1, "/sim/other"), (2, "/sim/other"), *[(3, "/sim/nobody")] * 3]
     assert run(world, body) == (expected, 1)
 

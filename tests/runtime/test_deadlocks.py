@@ -81,7 +81,7 @@ async def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(
     system: ActorSystem,
 ) -> None:
     class Middle(Actor[str]):
-        """Asks the end first, then, itself waited for, the one who waits for it."""
+        """Asks the last actor, and then the actor that is already waiting for this one."""
 
         async def on_receive(self, message: str) -> str:
             system: ActorSystem = self.context.system
@@ -179,7 +179,7 @@ class Asks(Actor[Any]):
 
 
 @pytest.mark.parametrize("way", ASIDE, ids=lambda way: way.__name__)
-async def test_a_self_ask_beside_the_handler_ends_with_its_timeout_and_the_actor_goes_on(
+async def test_a_self_ask_beside_the_handler_ends_with_its_timeout_and_the_actor_continues(
     system: ActorSystem, way: Any
 ) -> None:
     ref = await system.spawn(lambda: Asks(way, 5))
@@ -197,7 +197,7 @@ def test_the_simulator_reports_a_self_ask_beside_the_handler(way: Any) -> None:
 
     error = simulate(scenario).error
     assert isinstance(error, Deadlock)
-    # Whoever asks in a program's branch is known.
+    # The sender of an ask in a branch of a program is known.
     assert error.cycle == (way in {_in_a_branch, _in_a_sequence})
     assert "/sim/asks" in str(error)
     assert "waits for" in str(error)

@@ -51,7 +51,7 @@ class Guarded(Message[str]):
 
 
 class Blocking(Actor[Any]):
-    """Overlaps never."""
+    """Its handlers must never overlap."""
 
     def __init__(self) -> None:
         self.busy = False
@@ -92,11 +92,11 @@ def how_many(actor: Blocking) -> int:
 def test_one_message_at_a_time_in_the_order_they_were_sent(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(Blocking, dispatcher="thread")
-        got = await asyncio.gather(*[ref.ask(Work(n)) for n in range(50)])
-        return got, await ref.ask(Work(everything))
+        replies = await asyncio.gather(*[ref.ask(Work(n)) for n in range(50)])
+        return replies, await ref.ask(Work(everything))
 
-    got, seen = world.run(body)
-    assert sorted(got) == list(range(50))
+    replies, seen = world.run(body)
+    assert sorted(replies) == list(range(50))
     assert sorted(seen[:50]) == list(range(50))
     if world.name in {"live", "queued", "tasks"}:
         assert seen[:50] == list(range(50))
@@ -218,8 +218,8 @@ async def test_asynchronous_handlers_of_a_threaded_actor_stay_on_the_loop(
             return await child.ask(Work("child")), child.is_alive
 
     ref: ActorRef[Any] = await system.spawn(Mixed, dispatcher="thread")
-    got: object = await ref.ask(Guarded(False))
-    assert got == ("child", True)
+    reply: object = await ref.ask(Guarded(False))
+    assert reply == ("child", True)
     assert await ref.ask(Work(2)) == 2
 
 
@@ -268,7 +268,7 @@ async def test_what_belongs_to_the_loop_is_refused_in_a_thread(
     await asyncio.sleep(10.0)
     await other.stop()
     await other.join()
-    # Neither did it begin: nothing was sent, scheduled or watched.
+    # The calls had no effect either: nothing was sent, scheduled or watched.
     assert await ref.ask(Work(how_many)) == 2
     assert [message for message in seen.seen if message == "x"] == []
 
@@ -285,9 +285,9 @@ async def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(
             return once, actor.context.every(2.0, Work("every"))
 
         def misuse(_actor: Blocking) -> Any:
-            for each in (once, every, subscription):
+            for handle in (once, every, subscription):
                 with pytest.raises(RuntimeError, match=r"cancel: .*runs on another event loop"):
-                    each.cancel()
+                    handle.cancel()
 
         once, every = await ref.ask(Work(begin))
         await ref.ask(Work(misuse))

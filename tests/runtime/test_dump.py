@@ -44,7 +44,8 @@ def at(mark: str) -> str:
 
 
 def dumped(system: ActorSystem) -> str:
-    system.dump(text := io.StringIO())
+    text = io.StringIO()
+    system.dump(text)
     return text.getvalue()
 
 
@@ -59,7 +60,8 @@ class Get(Message[None]):
 
 class Locked(Actor[Any]):
     async def on_receive(self, message: Any) -> None:
-        async with (lock := asyncio.Lock()):  # noqa: SIM117
+        lock = asyncio.Lock()
+        async with lock:  # noqa: SIM117
             async with lock:  # lock
                 pass
 
@@ -176,8 +178,8 @@ def test_a_durable_run_has_its_id_its_lines_and_the_time_since_before_its_resume
                 text = dumped(system)
             return text, dumped(system)
 
-    found: Any = simulate(scenario).value
-    text, after = found
+    value: Any = simulate(scenario).value
+    text, after = value
     run = "the run 'order-7'"
     rest = rf"for 120.0 s {at('saga')} saga\n"
     assert re.search(rf"{run}.* waits for signal paid {rest}", text)
@@ -209,7 +211,7 @@ def test_a_dump_does_not_change_a_simulation() -> None:
             dumped(sim.system)
         await end(sim.system, task)
 
-    assert len({simulate(partial(scenario, dumps=it)).digest for it in (False, True)}) == 1
+    assert len({simulate(partial(scenario, dumps=dumps)).digest for dumps in (False, True)}) == 1
 
 
 @pytest.mark.slow
@@ -232,7 +234,9 @@ def ask_for_ever(ref: ActorRef[Any]) -> Program[None, Any]:
 
 class Blocking(Actor[Any]):
     def on_receive(self, message: Any) -> None:
-        _ = message[0].set(), message[1].wait(60)  # blocks
+        begun, free = message
+        begun.set()
+        free.wait(60)  # blocks
 
 
 async def test_a_handler_in_a_thread_has_its_line_and_the_next_one_waits_for_the_thread() -> None:
@@ -294,21 +298,22 @@ async def test_a_handler_that_blocks_the_event_loop_is_named(
             seen.append(dumped(system))
             free.set()
 
-    def own(*_: object) -> None:
+    def users_handler(*_: object) -> None:
         seen.append(capfd.readouterr().err)
         threading.Thread(target=free.set).start()  # this thread may hold the event's lock
 
-    before = signal.signal(signal.SIGUSR1, own)
+    before = signal.signal(signal.SIGUSR1, users_handler)
     try:
         async with ActorSystem() as system:
             serving = asyncio.create_task(system.serve())
             await asyncio.sleep(0)
-            (operator := threading.Thread(target=operate)).start()
+            operator = threading.Thread(target=operate)
+            operator.start()
             await (await system.spawn(Blocking, "slow")).ask((begun, free))
             operator.join()
             assert not serving.done()
         await serving
-        assert signal.getsignal(signal.SIGUSR1) is own
+        assert signal.getsignal(signal.SIGUSR1) is users_handler
     finally:
         signal.signal(signal.SIGUSR1, before)
     assert f"/slow runs {at('blocks')} Blocking.on_receive" in seen[0]

@@ -88,9 +88,9 @@ async def seconds_of(system: ActorSystem, program: Program[Any, Any]) -> tuple[A
     """Run a program; answer what it answers, or fails with, and how long it took."""
     clock = asyncio.get_running_loop().time
     begin = clock()
-    got = await system.run_free(program.lash(lambda error: free_sleep(0).map(lambda _: error)))
+    result = await system.run_free(program.lash(lambda error: free_sleep(0).map(lambda _: error)))
     assert not system_of(system).cells
-    return got, round(clock() - begin)
+    return result, round(clock() - begin)
 
 
 # ---------------------------------------------------------------- one actor
@@ -104,7 +104,7 @@ def test_outside_of_actors_it_is_a_child_of_the_system(world: World, kind: type[
         return answers
 
     assert world.run(main) == [0, 1]
-    assert [each for each in log if each != "stopped"] == [
+    assert [entry for entry in log if entry != "stopped"] == [
         (f"/{kind.__name__}#{n}", None) for n in (1, 2)
     ]
 
@@ -162,8 +162,8 @@ def test_it_fails_with_what_the_message_declares(world: World, kind: type[Quick]
     refused = Refused("not today")
 
     async def main(system: ActorSystem) -> Any:
-        got, _ = await seconds_of(system, free_ask(kind, Work(error=refused)))
-        return got
+        result, _ = await seconds_of(system, free_ask(kind, Work(error=refused)))
+        return result
 
     assert world.run(main) is refused
 
@@ -173,14 +173,14 @@ def test_what_the_handler_raises_is_a_failure_of_the_ask(world: World, kind: typ
     boom = ValueError("boom")
 
     async def main(system: ActorSystem) -> Any:
-        got, _ = await seconds_of(system, free_ask(kind, Work(error=boom)))
+        result, _ = await seconds_of(system, free_ask(kind, Work(error=boom)))
         with pytest.raises(ValueError, match="boom"):
             await system.run_free(free_ask(kind, Work(error=boom)))
-        return got
+        return result
 
-    got = world.run(main)
-    assert isinstance(got, HandlerFailed)
-    assert got.cause is boom
+    failure = world.run(main)
+    assert isinstance(failure, HandlerFailed)
+    assert failure.cause is boom
 
 
 def makes_nothing() -> Quick:
@@ -192,14 +192,14 @@ def makes_nothing() -> Quick:
 )
 def test_so_is_what_its_start_raises(world: World, factory: Any, cause: type[Exception]) -> None:
     async def main(system: ActorSystem) -> Any:
-        got, _ = await seconds_of(system, free_ask(factory, Work()))
+        result, _ = await seconds_of(system, free_ask(factory, Work()))
         with pytest.raises(cause):
             await system.run_free(free_ask(factory, Work()))
-        return got
+        return result
 
-    got = world.run(main)
-    assert isinstance(got, HandlerFailed)
-    assert isinstance(got.cause, cause)
+    failure = world.run(main)
+    assert isinstance(failure, HandlerFailed)
+    assert isinstance(failure.cause, cause)
 
 
 def test_its_timeout_includes_the_start_and_ends_it_at_once(world: World) -> None:
@@ -210,15 +210,15 @@ def test_its_timeout_includes_the_start_and_ends_it_at_once(world: World) -> Non
         ]
 
     (early, _), (late, seconds) = world.run(main)
-    for got, limit in ((early, 0.5), (late, 5)):
-        assert isinstance(got, AskTimeout)
-        assert got.message == Work(1, 100)
-        assert got.timeout == limit
-    assert seconds == 6  # its end takes one
+    for failure, limit in ((early, 0.5), (late, 5)):
+        assert isinstance(failure, AskTimeout)
+        assert failure.message == Work(1, 100)
+        assert failure.timeout == limit
+    assert seconds == 6  # stopping the actor takes one second
     assert log == [("/Slow#2", None), "stopped"]
 
 
-def test_the_program_goes_on_when_the_actor_has_ended(world: World) -> None:
+def test_the_program_resumes_when_the_actor_has_ended(world: World) -> None:
     async def main(system: ActorSystem) -> Any:
         return await seconds_of(system, free_ask(Slow, Work(1, 1)).tap(lambda _: _note("after")))
 
@@ -319,7 +319,8 @@ def test_what_they_leave_ends_with_them(world: World) -> None:
 
     assert world.run(main) == [*ways[:-1], 1]
     # Simulated, the stop may overtake what it has told itself.
-    assert log.count("told") == 2 or world.name.startswith("simulated")
+    if not world.name.startswith("simulated"):
+        assert log.count("told") == 2
     assert log.count("stopped") == 2
     assert "late" not in log
 
@@ -339,7 +340,7 @@ def test_one_that_stops_its_parent_interrupts_all_of_them(world: World) -> None:
 
 
 @pytest.mark.parametrize("how", ["ask", "sequence"])
-def test_a_handler_goes_on_when_the_one_that_stopped_it_has_ended(world: World, how: str) -> None:
+def test_a_handler_continues_when_the_one_that_stopped_it_has_ended(world: World, how: str) -> None:
     class Waits(Actor[None]):
         async def on_receive(self, message: None) -> Any:
             try:

@@ -415,35 +415,35 @@ async def test_a_streamed_reply_is_one_reply(system: ActorSystem) -> None:
 def test_nothing_is_built_while_nobody_listens(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made: list[Any] = []
+    envelopes: list[Any] = []
     init = MessageEnvelope.__init__
 
     def noting(self: MessageEnvelope, *args: Any) -> None:
-        made.append(args[1])
+        envelopes.append(args[1])
         init(self, *args)
 
     monkeypatch.setattr(MessageEnvelope, "__init__", noting)
 
     async def body(system: ActorSystem) -> None:
-        made.clear()
+        envelopes.clear()
         ref = await system.spawn(Worker, "a")
         await ref.ask(Job(1))
         await ref.tell(Job(2))
         await quiet()
-        assert made == []
+        assert envelopes == []
         actors = system.events.subscribe(lambda _: None, Started, Stopped, DeadLettered)
         await ref.ask(Job(3))
-        assert made == []  # those need no envelopes
+        assert envelopes == []  # these events need no envelopes
         with system.events.subscribe(lambda _: None, Sent):
             await ref.ask(Job(4))
-            assert made == [Job(4)]
+            assert envelopes == [Job(4)]
         actors.cancel()
-        made.clear()
+        envelopes.clear()
         other = await system.spawn(Worker, "b")
         await other.ask(Job(5))
         await other.tell(Job(6))
         await quiet()
-        assert made == []
+        assert envelopes == []
 
     world.run(body)
 
@@ -501,7 +501,7 @@ class Notes(Actor[Note]):
 
 
 async def _work(system: ActorSystem, log: list[Any], listen: Any) -> None:
-    """Send all sorts of mail, and begin to listen in the midst of it."""
+    """Send all sorts of messages, and begin to listen in the midst of it."""
     ref = await system.spawn(lambda: Notes(log), "notes")
     await ref.tell(Note(0, how="stash"))
     await ref.tell(Note(1, pause=5))  # suspended when the listener comes
@@ -525,7 +525,7 @@ async def test_beginning_to_listen_loses_and_reorders_nothing(system: ActorSyste
     await _work(system, log, seen.append)
     assert sorted(log) == [0, 1, 2, 3, 4, 5, 7]
     assert [n for n in log if n in {1, 2, 4, 5}] == [1, 2, 4, 5]
-    # What was set aside before gets a letter when it comes again.
+    # A message that was stashed earlier gets an envelope when it is unstashed.
     assert {event.message.n for event in of(seen, Sent)} - {0} == {4, 5, 6, 7}
 
 
@@ -694,12 +694,12 @@ async def test_several_may_take_from_a_stream_of_events_and_all_see_its_end(
 ) -> None:
     ref = await system.spawn(Worker)
     stream = system.events.stream(Sent)
-    got: list[Any] = []
+    received: list[Any] = []
 
     async def takes() -> None:
         async for event in stream:
             await asyncio.sleep(0)
-            got.append(event.message.what)
+            received.append(event.message.what)
 
     tasks = [asyncio.ensure_future(takes()) for _ in range(3)]
     await asyncio.sleep(1)
@@ -709,7 +709,7 @@ async def test_several_may_take_from_a_stream_of_events_and_all_see_its_end(
         await asyncio.sleep(1)
     stream.close()
     await asyncio.gather(*tasks, return_exceptions=True)
-    assert got == list(range(6))
+    assert received == list(range(6))
 
 
 async def test_a_stream_of_events_that_is_left_listens_no_longer(system: ActorSystem) -> None:

@@ -163,7 +163,7 @@ def operations(paths: tuple[str, ...]) -> AnyPrograms:
     )
 
 
-# Whose name depends on what was spawned before it.
+# Programs that spawn an actor, whose generated name depends on what was spawned before.
 spawning = st.sampled_from(
     (free_spawn(Cell).bind(lambda ref: free_ask(ref, Put(1))), free_ask(Slow, Crash()))
 )
@@ -209,7 +209,9 @@ def at_once(inner: AnyPrograms, one: AnyPrograms, other: AnyPrograms) -> AnyProg
         inner.map(lambda p: p.fork().bind(lambda fiber: fiber.join())),
         st.lists(small, max_size=4).map(
             lambda ns: traverse(
-                list(enumerate(ns)), lambda it: free_sleep(it[1]).then(pure(it)), concurrency=2
+                list(enumerate(ns)),
+                lambda pair: free_sleep(pair[1]).then(pure(pair)),
+                concurrency=2,
             )
         ),
     )
@@ -278,10 +280,10 @@ async def effects_of(system: ActorSystem, value: Program[Any, Any]) -> Any:
     actors: dict[str, Any] = {path: cell.actor for path, cell in system_of(system).cells.items()}
     states = [(path, actor.n) for path, actor in actors.items()]
     # In order for each actor; what runs at once is on different ones.
-    letters: dict[str, list[object]] = {path: [] for path in NAMES}
-    for letter in system.dead_letters:
-        letters.setdefault(letter.target, []).append(letter.message)
-    return outcome, states, letters
+    dead_letters: dict[str, list[object]] = {path: [] for path in NAMES}
+    for dead_letter in system.dead_letters:
+        dead_letters.setdefault(dead_letter.target, []).append(dead_letter.message)
+    return outcome, states, dead_letters
 
 
 @pytest.mark.slow
@@ -328,12 +330,12 @@ async def recorded(system: ActorSystem, value: Program[Any, Any]) -> Recorded:
 
 
 def named(path: str) -> str:
-    """Leave out the names that actors get which are given none."""
+    """Leave out the generated names of actors."""
     return "" if "#" in path else path
 
 
 def listed(operation: Any) -> list[tuple[Any, ...]]:
-    """Say of an operation what its records in a trace say."""
+    """Describe an operation as its records in a trace do."""
     if isinstance(operation, ops.AskEphemeral):
         return [
             ("spawn", "", operation.actor),
@@ -385,7 +387,7 @@ def test_a_dry_run_that_is_given_lives_answers_lists_the_same_operations(
         for record in trace.records
         if record.kind not in {"reply", "failure", "end"}
     ]
-    assert effects == [each for operation in live.operations for each in listed(operation)]
+    assert effects == [effect for operation in live.operations for effect in listed(operation)]
     assert trace.outcome is not None
     assert live.outcome is not None
     assert observed(trace.outcome) == observed(live.outcome)

@@ -156,9 +156,8 @@ def test_a_restart_keeps_ref_and_mailbox_and_makes_a_new_instance(
         return counted
 
     assert world.run(body) == 1
-    assert log[:5] == ["x made", "x started", "x stopped", "x made", "x restarted after boom"] or (
-        worker is FreeWorker
-    )
+    if worker is not FreeWorker:
+        assert log[:5] == ["x made", "x started", "x stopped", "x made", "x restarted after boom"]
     assert log[5] == "x started"
 
 
@@ -234,8 +233,11 @@ def test_the_parents_strategy_decides(world: World, directive: Directive, after:
             assert boss.is_alive
             return error.reason
 
-    found = world.run(body)
-    assert found == after or (isinstance(after, str) and after in found)
+    result = world.run(body)
+    if isinstance(after, str):
+        assert after in result
+    else:
+        assert result == after
 
 
 def test_escalation_stops_the_child_and_restarts_the_parent(world: World) -> None:
@@ -284,7 +286,7 @@ def test_graceful_stop_handles_what_was_sent_before(world: World) -> None:
 
         await system.run_free(sender())
         await asyncio.sleep(1)  # in the simulator the last message may still be under way
-        return [letter.message for letter in system.dead_letters]
+        return [dead_letter.message for dead_letter in system.dead_letters]
 
     assert world.run(body) == [Job("count")]
     assert log[-2:] == ["w slept", "w stopped"]
@@ -356,9 +358,9 @@ def test_looking_up_nobody_names_the_nearest(world: World) -> None:
             ActorNotFound, match=r"no actor at '/inventroy'; did you mean /inventory"
         ):
             await system.get_actor("/inventroy")
-        found = await system.run_free(free_lookup("/inventory"))
+        ref_by_lookup = await system.run_free(free_lookup("/inventory"))
         lost = await system.run_free(free_lookup("/nobody").attempt())
-        return found.name, type(lost.failure())
+        return ref_by_lookup.name, type(lost.failure())
 
     assert world.run(body) == ("inventory", ActorNotFound)
 
@@ -513,9 +515,10 @@ def test_waiting_for_ones_own_end_is_an_error_not_a_hang(world: World, message: 
         return str(caught.value)
 
     text = world.run(body)
-    assert (
-        "call shutdown outside of actors" in text or "/sim/me waits for the end of /sim/me" in text
-    )
+    if message == "shutdown":
+        assert "call shutdown outside of actors" in text
+    else:
+        assert "/sim/me waits for the end of /sim/me" in text
 
 
 async def test_a_plain_asker_is_not_cancelled_by_a_cancelled_handler(system: ActorSystem) -> None:
@@ -526,7 +529,7 @@ async def test_a_plain_asker_is_not_cancelled_by_a_cancelled_handler(system: Act
 
 
 class StopsIterating(Actor):
-    """A handler whose exception no coroutine can carry."""
+    """A handler that raises an exception which cannot pass through a coroutine."""
 
     def on_receive(self, message: str) -> Any:
         return next(iter(()))
@@ -600,7 +603,7 @@ async def test_a_hook_that_looks_closed_has_failed_and_no_more(system: ActorSyst
 
 
 class Promises(Actor[str]):
-    """Returns what is not its reply yet."""
+    """Returns something that must still be run to get the reply."""
 
     def on_receive(self, message: str) -> Any:
         loop = asyncio.get_running_loop()
@@ -670,7 +673,7 @@ async def test_a_stop_iteration_of_a_handler_completes_its_ask(
     assert type(outcome.failure()) is HandlerFailed
 
 
-def test_shutdown_lets_the_finalisers_of_runs_use_the_actors(world: World) -> None:
+def test_shutdown_lets_the_finalizers_of_runs_use_the_actors(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(Worker, "w")
         value = free_sleep(1000).ensure(free_ask(ref, Job("sleep", 2)).attempt())
@@ -744,7 +747,7 @@ async def test_a_run_is_not_cancelled_by_a_cancelled_handler(system: ActorSystem
         await system.run_free(free_ask(ref, "x"))
 
 
-def test_a_kill_hurries_a_graceful_stop_that_lasts(world: World) -> None:
+def test_a_kill_cuts_a_long_graceful_stop_short(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         parent = await system.spawn(lambda: Worker("parent"), "p")
         child = await parent.ask(Job("spawn", "child"))
@@ -776,7 +779,7 @@ async def test_an_actor_that_is_told_to_stop_now_is_not_alive_any_more(system: A
 
 
 class NotAnException(BaseException):
-    """As pytest's own outcomes are."""
+    """A BaseException that is no Exception, like those of `pytest.fail` and `pytest.skip`."""
 
 
 class Outrageous(Actor):
@@ -874,7 +877,7 @@ def test_a_spawn_that_is_interrupted_leaves_no_child(world: World, how: str) -> 
     assert world.run(body) == ([], ["left"])
 
 
-async def test_an_interrupted_program_goes_on_when_what_it_spawned_has_stopped(
+async def test_an_interrupted_program_resumes_when_what_it_spawned_has_stopped(
     system: ActorSystem,
 ) -> None:
     spawns = free_spawn(Slow, "slow").timeout(1).attempt()

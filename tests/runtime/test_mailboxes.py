@@ -89,7 +89,7 @@ async def results(*futures: Any) -> list[Any]:
 
 
 def kinds(given: list[Any]) -> list[Any]:
-    return [type(each) if isinstance(each, Exception) else each for each in given]
+    return [type(result) if isinstance(result, Exception) else result for result in given]
 
 
 # ---------------------------------------------------------------- overflow
@@ -172,7 +172,7 @@ async def test_what_is_dropped_is_a_dead_letter_or_fails_its_ask(system: ActorSy
         await asked
     await first
     assert await finished(ref) == [1.0, "told"]
-    assert [letter.message for letter in system.dead_letters] == [Job("told")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("told")]
 
 
 async def test_tell_nowait_raises_where_it_would_have_to_wait(system: ActorSystem) -> None:
@@ -199,7 +199,7 @@ async def test_a_timer_whose_message_finds_no_room_leaves_a_dead_letter(
 
 
 async def test_a_fast_mailbox_never_evicts(system: ActorSystem) -> None:
-    """W7: the original's loses 744 of 1000 messages."""
+    """W7: the original's mailbox loses 744 of 1000 messages."""
     ref = await system.spawn(Worker, mailbox=FastMailbox())
     for n in range(1000):
         await ref.tell(Job(n))
@@ -238,7 +238,7 @@ async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
         asyncio.ensure_future(ref.ask(Job("ask"))),
     ]
     await asyncio.sleep(1)
-    assert not any(each.done() for each in waiting)
+    assert not any(sender.done() for sender in waiting)
     await ref.stop(mode)
     task, actor, run, ask = await results(*waiting)
     assert type(task) is ActorStopped
@@ -248,7 +248,7 @@ async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
     assert type(ask) is ActorStopped
     await ref.join()
     assert kinds(await results(first)) == ([ActorStopped] if mode == "now" else [[5.0]])
-    assert [letter.message for letter in system.dead_letters] == [Job("queued")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("queued")]
     await ref.tell(Job("after"))
     assert system.dead_letters[-1].message == Job("after")
 
@@ -281,7 +281,7 @@ async def test_a_graceful_stop_handles_all_that_was_sent_however_full_the_mailbo
     await ref.join()
     assert DONE == [1.0, 0, 1]
     await producer
-    assert [each.message for each in system.dead_letters] == [Job(2)]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job(2)]
     await first
 
 
@@ -345,7 +345,7 @@ async def test_senders_get_room_in_the_order_they_asked_for_it(system: ActorSyst
 
     async def produce() -> None:
         await ref.tell(Job("a"))
-        last = ref.ask_nowait(Job("b"))  # waits for room, and its sender goes on
+        last = ref.ask_nowait(Job("b"))  # waits for room, and its sender continues
         with pytest.raises(MailboxFull):
             ref.tell_nowait(Job("c"))  # must not overtake
         await last
@@ -478,7 +478,7 @@ async def test_the_most_urgent_come_first_and_equals_in_their_order(system: Acto
 
 
 async def test_equal_messages_of_senders_that_waited_keep_their_order(system: ActorSystem) -> None:
-    """G3: in the original, putters that waited tie, and comparing their messages raises."""
+    """In the original, waiting senders of equal priority made it compare their messages."""
     ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, order="priority"))
     first = await busy_for(ref, 1.0)
 
@@ -529,7 +529,7 @@ async def test_an_urgent_ask_that_timed_out_is_never_handled(system: ActorSystem
 # ---------------------------------------------------------------- restart, stash
 
 
-async def test_mail_survives_a_restart(system: ActorSystem) -> None:
+async def test_messages_survive_a_restart(system: ActorSystem) -> None:
     for mailbox in (MemoryMailbox(3), MemoryMailbox(order="priority"), ThreadedMailbox()):
         DONE.clear()
         ref = await system.spawn(Worker, mailbox=mailbox)
@@ -589,7 +589,7 @@ async def test_what_is_set_aside_is_refused_when_the_actor_stops(
 
 
 async def test_controls_come_before_the_mail(system: ActorSystem) -> None:
-    """What a failed ask leaves to do, and an escalated failure, is done at once."""
+    """Supervision after a failed ask or an escalation does not wait behind other messages."""
 
     class Parent(Actor[Any]):
         async def on_started(self) -> None:
@@ -623,7 +623,7 @@ async def test_a_message_that_waited_too_long_is_dropped(system: ActorSystem) ->
     with pytest.raises(MessageDropped, match="longer than its time to live, 2 s"):
         await asked
     assert await ref.ask(Job("end")) == [5.0, "patient", "end"]
-    assert [each.message for each in system.dead_letters] == [Job("tell")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("tell")]
 
     plain = await system.spawn(Worker)
     first = await busy_for(plain, 5.0)
@@ -684,14 +684,14 @@ async def test_what_has_outlived_itself_makes_room(system: ActorSystem) -> None:
     assert kinds(await results(asked)) == [MessageDropped]
     await first
     assert await ref.ask(Job("end")) == [5.0, "new", "end"]
-    assert [each.message for each in system.dead_letters] == [Job("old, too")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("old, too")]
 
 
 # ---------------------------------------------------------------- inboxes of one's own
 
 
 class Shelf(Inbox):
-    """An inbox of somebody else's, which fails when told to."""
+    """A third-party inbox, which fails when told to."""
 
     def __init__(self) -> None:
         self.items: deque[Queued] = deque()
@@ -764,7 +764,7 @@ async def test_a_failing_inbox_loses_nothing_when_its_actor_stops(system: ActorS
     await ref.stop("now")
     assert kinds(await results(first, asked)) == [ActorStopped, ActorStopped]
     await ref.join()
-    assert [each.message for each in system.dead_letters] == [Job("tell")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("tell")]
 
 
 async def test_an_inbox_that_takes_nothing_in_says_so_to_the_sender(system: ActorSystem) -> None:
@@ -817,7 +817,7 @@ async def test_items_that_arrive_by_another_way_wake_the_actor(system: ActorSyst
     shelf.items.append(Parcel(Job("left")))
     await ref.stop("now")
     await ref.join()
-    assert [each.message for each in system.dead_letters] == [Job("left")]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Job("left")]
 
 
 @pytest.mark.parametrize(
@@ -877,7 +877,7 @@ def test_an_inbox_that_cannot_be_closed_does_not_keep_its_actor_from_stopping(
     assert "the mailbox of /sim/worker failed to close" in caplog.text
 
 
-async def test_mail_that_was_there_before_the_actor_waits_for_its_start(
+async def test_messages_that_were_there_before_the_actor_wait_for_its_start(
     system: ActorSystem,
 ) -> None:
     class Late(Worker):
@@ -918,7 +918,7 @@ def live(body: Callable[[ActorSystem], Any]) -> None:
 
 
 async def joined(threads: list[threading.Thread]) -> None:
-    """Wait for threads while the loop goes on."""
+    """Wait for threads while the loop keeps running."""
     for thread in threads:
         await asyncio.get_running_loop().run_in_executor(None, thread.join, 60)
         assert not thread.is_alive()
@@ -951,8 +951,8 @@ def test_any_thread_may_tell_into_a_threaded_mailbox() -> None:
         for thread in threads:
             thread.start()
         await joined(threads)
-        got, handled_in = await ref.ask("all")
-        assert got == {who: list(range(500)) for who in range(4)}
+        received, handled_in = await ref.ask("all")
+        assert received == {who: list(range(500)) for who in range(4)}
         assert handled_in == {threading.get_ident()}
 
     live(body)
@@ -1018,7 +1018,7 @@ def test_threads_that_tell_while_the_actor_stops_leave_dead_letters() -> None:
         await ref.join()
         await joined(threads)
         await asyncio.sleep(0)
-        dropped = [letter.message.n for letter in system.dead_letters]
+        dropped = [dead_letter.message.n for dead_letter in system.dead_letters]
         assert sorted([*DONE, *dropped]) == sorted((who, n) for who in range(4) for n in range(200))
 
     live(body)
@@ -1036,7 +1036,7 @@ def test_a_thread_that_outlives_the_loop_gets_no_error() -> None:
     thread.join(60)
     kept[0].tell_nowait(Job(2))
     cell: Any = binding_of(kept[0])
-    assert [letter.message for letter in cell.system.dead_letters] == [Job(1), Job(2)]
+    assert [dead_letter.message for dead_letter in cell.system.dead_letters] == [Job(1), Job(2)]
 
 
 def test_what_a_thread_tells_has_no_sender() -> None:
@@ -1086,7 +1086,7 @@ def test_items_may_arrive_on_another_thread() -> None:
 
 
 def test_idle_actors_with_threaded_mailboxes_own_no_threads() -> None:
-    """W16: the original's hold a thread each, and starve the others at 40."""
+    """W16: in the original each mailbox holds a thread, and 40 of them starve the others."""
 
     async def body(system: ActorSystem) -> None:
         before = threading.active_count()
@@ -1171,7 +1171,7 @@ async def test_many_producers_of_all_kinds_lose_nothing(system: ActorSystem) -> 
 
     await asyncio.gather(
         *(task(f"task {n}") for n in range(3)),
-        *(each.ask(f"actor {n}") for n, each in enumerate(producers)),
+        *(producer.ask(f"actor {n}") for n, producer in enumerate(producers)),
         system.run_free(gather([run(f"run {n}") for n in range(3)])),
     )
     done = (await ref.ask(Job("end")))[:-1]

@@ -208,7 +208,7 @@ def test_a_timeout_ends_the_child_at_once(world: World) -> None:
             await self.context.ask(Worker, Work(seconds=100), timeout=5)
         return round(asyncio.get_running_loop().time() - begin)
 
-    assert run(world, body) == 6  # on_stopped takes one
+    assert run(world, body) == 6  # on_stopped takes one second
     assert log == ["started", "stopped"]
 
 
@@ -308,9 +308,9 @@ def test_on_stopped_may_not_ask_a_child_any_more(world: World) -> None:
 def test_sequence_runs_at_once_and_answers_in_order(world: World) -> None:
     async def body(self: Boss) -> Any:
         begin = asyncio.get_running_loop().time()
-        got = await self.context.sequence([(Worker, Work(n, 10 - n)) for n in range(3)])
+        replies = await self.context.sequence([(Worker, Work(n, 10 - n)) for n in range(3)])
         empty: list[Any] = await self.context.sequence([])
-        return got, empty, round(asyncio.get_running_loop().time() - begin)
+        return replies, empty, round(asyncio.get_running_loop().time() - begin)
 
     assert run(world, body) == ([0, 1, 2], [], 11)
 
@@ -337,12 +337,12 @@ async def test_sequence_takes_classes_refs_and_paths_and_bounds_them(system: Act
     async def body(self: Boss) -> Any:
         begin = asyncio.get_running_loop().time()
         asks = [(worker, Work(1)), ("/worker", Work(2)), (Worker, Work(3))]
-        got = await self.context.sequence(asks)
-        got += await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker)
+        replies = await self.context.sequence(asks)
+        replies += await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker)
         passed = [round(asyncio.get_running_loop().time() - begin)]
         await self.context.traverse([Work(n, 10) for n in (4, 5, 6)], Worker, concurrency=2)
         passed.append(round(asyncio.get_running_loop().time() - begin))
-        return got, passed
+        return replies, passed
 
     assert await boss.ask(body) == ([1, 2, 3, 4, 5, 6], [12, 33])
 
@@ -350,10 +350,10 @@ async def test_sequence_takes_classes_refs_and_paths_and_bounds_them(system: Act
 def test_race_answers_the_first_success_and_interrupts_the_others(world: World) -> None:
     async def body(self: Boss) -> Any:
         begin = asyncio.get_running_loop().time()
-        got = await self.context.race(
+        winner = await self.context.race(
             [(Broken, Work()), (Worker, fail(1, 1)), (Worker, Work(2, 5)), (Worker, Work(3, 50))]
         )
-        return got, round(asyncio.get_running_loop().time() - begin)
+        return winner, round(asyncio.get_running_loop().time() - begin)
 
     assert run(world, body) == (2, 6)
     assert log.count("stopped") == 3
@@ -365,21 +365,21 @@ def test_race_raises_if_all_fail(world: World) -> None:
         raised: list[BaseException] = []
         try:
             await self.context.race([(Worker, fail(1, 5)), (Broken, Work()), ("/nobody", Work())])
-        except* ValueError as group:  # what the handler raised, not what says so
+        except* ValueError as group:  # the handlers' own errors, not wrappers
             raised.extend(group.exceptions)
         except* (LookupError, ActorNotFound) as group:
             raised.extend(group.exceptions)
-        return [type(each) for each in raised]
+        return [type(error) for error in raised]
 
     assert run(world, body) == [ValueError, LookupError, ActorNotFound]
 
 
 def test_zip_answers_a_pair_and_a_failure_interrupts_the_other(world: World) -> None:
     async def body(self: Boss) -> Any:
-        got = await self.context.zip((Worker, Work(1, 5)), (Worker, Work(2)))
+        replies = await self.context.zip((Worker, Work(1, 5)), (Worker, Work(2)))
         with pytest.raises(ValueError, match="boom 3"):
             await self.context.zip((Worker, fail(3, 5)), (Worker, Work(4, 50)))
-        return got
+        return replies
 
     assert run(world, body) == (1, 2)
     assert 4 not in log
@@ -595,16 +595,16 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
         reply = boss.ask_nowait(Go(how))
         again = boss.ask_nowait(Go(how), timeout=5)
         await boss.stop("now")
-        for each in (reply, again):
+        for future in (reply, again):
             try:
-                got = await each
+                answer = await future
             except ActorStopped as error:
                 sim.sometimes(error.delivered, "stopped in the middle")
                 sim.sometimes(not error.delivered, "stopped before")
             except (ValueError, AskTimeout) as error:
-                assert str(error) == "boom 2" or each is again  # noqa: PT017
+                assert str(error) == "boom 2" or future is again  # noqa: PT017
             else:
-                assert got in (1, 4, 3, 5)
+                assert answer in (1, 4, 3, 5)
         await boss.join()
         assert list(system_of(system).cells) == ["/helper"]
         assert await helper.ask(Work(9)) == 9
@@ -623,8 +623,8 @@ def test_a_crash_in_the_middle_leaves_nothing() -> None:
         assert list(system_of(sim.system).cells) == ["/helper"], fiber
 
     for seed in range(20):
-        got = simulate(scenario, seed=seed)
-        assert got.ok, got.error
+        simulation = simulate(scenario, seed=seed)
+        assert simulation.ok, simulation.error
 
 
 class Late(Actor[Any]):

@@ -116,17 +116,17 @@ def test_workers_share_one_mailbox_and_each_handles_one_message(world: World) ->
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(pool(lambda: Worker(log), 3), "pool")
         began = asyncio.get_running_loop().time()
-        got = await asyncio.gather(*[ref.ask(Job(1.0)) for _ in range(6)])
+        replies = await asyncio.gather(*[ref.ask(Job(1.0)) for _ in range(6)])
         took = asyncio.get_running_loop().time() - began
         await ref.stop()
         await ref.join()
         for path in paths("/pool", 3):
             with pytest.raises(ActorNotFound):
                 await system.get_actor(path)
-        return got, took
+        return replies, took
 
-    got, took = world.run(body)
-    assert sorted(got) == sorted(2 * paths("/pool", 3))
+    replies, took = world.run(body)
+    assert sorted(replies) == sorted(2 * paths("/pool", 3))
     assert took == pytest.approx(2.0, abs=0.5)
     assert log.peak == 3
     assert log.events[:3] == ["made", "started /pool/1", "made"]
@@ -200,11 +200,11 @@ def test_what_waits_when_the_last_worker_stops_is_refused(world: World) -> None:
         worker: ActorRef[Any] = await system.get_actor("/pool/1")
         await worker.stop("current")
         await ref.join()
-        return await slow, [await outcome(each) for each in waiting]
+        return await slow, [await outcome(ask) for ask in waiting]
 
     slow, waiting = world.run(body)
     assert slow == "/pool/1"
-    assert all(isinstance(each, ActorStopped) for each in waiting)
+    assert all(isinstance(result, ActorStopped) for result in waiting)
 
 
 @pytest.mark.parametrize("directive", [Directive.RESUME, Directive.STOP])
@@ -219,8 +219,8 @@ def test_the_strategy_given_decides_about_workers(world: World, directive: Direc
         await asyncio.sleep(1.0)
         return {await ref.ask(Job()) for _ in range(4)}
 
-    got = world.run(body)
-    assert len(got) == (2 if directive is Directive.RESUME else 1)
+    result = world.run(body)
+    assert len(result) == (2 if directive is Directive.RESUME else 1)
     assert log.events.count("made") == 2
 
 
@@ -236,8 +236,8 @@ def test_escalation_fails_the_pool_which_restarts_with_new_workers(world: World)
         new = begin(ref.ask(Job(1.0)))
         return await slow, await new, await ref.ask(Job())
 
-    for got in world.run(body):
-        assert got in paths("/pool", 2)
+    for result in world.run(body):
+        assert result in paths("/pool", 2)
     assert log.events.count("made") == 4
 
 
@@ -268,11 +268,11 @@ def test_its_own_supervisor_restarts_a_pool(world: World) -> None:
         slow = begin(parent.ask(Job(5.0)))
         await until(lambda: log.running == 1)
         await outcome(parent.ask(Job(0.0, "fail")))
-        got = await slow
-        return got, await parent.ask(Job())
+        result = await slow
+        return result, await parent.ask(Job())
 
-    for got in world.run(body):
-        assert got in paths("/parent/pool", 2)
+    for result in world.run(body):
+        assert result in paths("/parent/pool", 2)
 
 
 def test_a_worker_can_be_told_and_asked_directly(world: World) -> None:
@@ -287,16 +287,16 @@ def test_a_worker_can_be_told_and_asked_directly(world: World) -> None:
 
         for _ in range(3):
             await one.tell(Job(1.0))
-        got = await asyncio.gather(
+        results = await asyncio.gather(
             one.ask(Job(1.0, kind)), one.ask_nowait(Job()), *[ref.ask(Job(1.0)) for _ in range(6)]
         )
         await until(lambda: log.running == 0)
-        # Both are of use to the pool again.
+        # The pool can use both workers again.
         both = await asyncio.gather(ref.ask(Job(5.0)), ref.ask(Job(5.0)))
-        return got, both, await system.run_free(one.free_ask(Job()))
+        return results, both, await system.run_free(one.free_ask(Job()))
 
-    got, both, free = world.run(body)
-    assert got[:2] == ["ask", "/pool/1"]
+    results, both, free = world.run(body)
+    assert results[:2] == ["ask", "/pool/1"]
     assert sorted(both) == paths("/pool", 2)
     assert free == "/pool/1"
     assert log.peak == 2
@@ -364,7 +364,7 @@ def test_a_worker_that_cannot_be_made_fails_the_spawn(world: World) -> None:
 
 
 @pytest.mark.parametrize("mode", ["graceful", "current", "now"])
-def test_a_pool_stops_in_every_manner(world: World, mode: Any) -> None:
+def test_a_pool_stops_in_every_mode(world: World, mode: Any) -> None:
     log = Log()
 
     async def body(system: ActorSystem) -> Any:
@@ -379,10 +379,10 @@ def test_a_pool_stops_in_every_manner(world: World, mode: Any) -> None:
         took = asyncio.get_running_loop().time() - began
         return took, [await outcome(ask) for ask in asks]
 
-    took, got = world.run(body)
+    took, results = world.run(body)
     done = {"graceful": 4, "current": 2, "now": 0}[mode]
-    assert sum(isinstance(each, str) for each in got) == done
-    assert sum(isinstance(each, ActorStopped) for each in got) == 4 - done
+    assert sum(isinstance(result, str) for result in results) == done
+    assert sum(isinstance(result, ActorStopped) for result in results) == 4 - done
     assert (took < 1) == (mode == "now")
     for path in paths("/pool", 2):
         assert log.events.count(f"stopped {path}") == 1
@@ -404,9 +404,9 @@ def test_a_second_stop_now_cuts_the_workers_short(world: World, first: Any) -> N
         took = asyncio.get_running_loop().time() - began
         return took, [await outcome(ask) for ask in asks]
 
-    took, got = world.run(body)
+    took, results = world.run(body)
     assert took < 1
-    assert all(isinstance(each, ActorStopped) for each in got)
+    assert all(isinstance(result, ActorStopped) for result in results)
     for path in paths("/pool", 2):
         assert log.events.count(f"stopped {path}") == 1
 
@@ -425,10 +425,10 @@ def test_a_bounded_mailbox_stands_before_all_workers(world: World, overflow: Any
         asks += [begin(ref.ask(Job(5.0))) for _ in range(3)]
         return [await outcome(ask) for ask in asks]
 
-    got = world.run(body)
+    results = world.run(body)
     full = 0 if overflow == "block" else 2
-    assert sum(isinstance(each, MailboxFull) for each in got) == full
-    assert sum(isinstance(each, str) for each in got) == 5 - full
+    assert sum(isinstance(result, MailboxFull) for result in results) == full
+    assert sum(isinstance(result, str) for result in results) == 5 - full
 
 
 def test_the_workers_handlers_say_how_urgent_a_message_is(world: World) -> None:
@@ -463,9 +463,9 @@ def test_workers_may_read_the_envelope(world: World) -> None:
             *[ref.ask(Job(2.0 - n), options=SendOptions(headers={"n": n})) for n in range(2)]
         )
 
-    got = world.run(body)
-    assert [n for n, _path in got] == [0, 1]
-    assert sorted(path for _n, path in got) == paths("/pool", 2)
+    result = world.run(body)
+    assert [n for n, _path in result] == [0, 1]
+    assert sorted(path for _n, path in result) == paths("/pool", 2)
 
 
 @pytest.mark.parametrize("policy", [AfterMessage(Job(0.0)), AfterIdle(20.0)])
@@ -482,10 +482,10 @@ def test_a_stop_policy_of_the_workers_is_the_pool_s(world: World, policy: StopPo
         await until(lambda: log.running == 1)
         assert ref.is_alive
         await ref.ask(Job(0.0))
-        got = await slow
+        result = await slow
         await ref.join()
         assert not system_of(system).cells
-        return got
+        return result
 
     assert world.run(body) in paths("/pool", 2)
     for path in paths("/pool", 2):
@@ -507,9 +507,9 @@ def test_all_workers_that_ask_their_own_pool_are_a_deadlock(world: World) -> Non
             ref.ask(Job(0.0, again)), ref.ask(Job(0.0, again)), return_exceptions=True
         )
 
-    got = world.run(body)
-    assert sorted(type(each).__name__ for each in got) == ["Deadlock", "str"]
-    assert any(isinstance(each, Deadlock) and "/sim/pool" in str(each) for each in got)
+    results = world.run(body)
+    assert sorted(type(result).__name__ for result in results) == ["Deadlock", "str"]
+    assert any(isinstance(result, Deadlock) and "/sim/pool" in str(result) for result in results)
 
 
 def test_listeners_hear_of_the_pool_and_its_workers(world: World) -> None:
@@ -524,7 +524,7 @@ def test_listeners_hear_of_the_pool_and_its_workers(world: World) -> None:
 
     world.run(body)
     for kind in (events.Started, events.Stopped):
-        assert sorted(each.target for each in heard if type(each) is kind) == [
+        assert sorted(event.target for event in heard if type(event) is kind) == [
             "/pool",
             *paths("/pool", 2),
         ]
@@ -538,10 +538,10 @@ def test_pools_of_blocking_workers_use_a_dispatcher(world: World) -> None:
 
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(pool(Blocking, 2), "pool", dispatcher="thread")
-        got = await asyncio.gather(*[ref.ask(Job()) for _ in range(8)])
+        replies = await asyncio.gather(*[ref.ask(Job()) for _ in range(8)])
         with pytest.raises(TypeError, match="Worker has only `async def` handlers"):
             await system.spawn(pool(Loopy, 2), "bad", dispatcher="thread")
-        return got
+        return replies
 
     class Loopy(Actor[Job]):
         @handler
@@ -593,8 +593,8 @@ def test_in_every_order_a_pool_loses_nothing() -> None:
         ref = sim.spawn(pool(lambda: Worker(log), 2), "pool")
         asks = [begin(ref.ask(Job(0.1 * n))) for n in range(3)]
         asks += [begin(ref.ask(Job(0.1, "fail"))), begin(ref.ask(Job(0.0, "stop")))]
-        got = [await outcome(ask) for ask in asks]
-        assert sum(isinstance(each, str) for each in got) == 4
+        results = [await outcome(ask) for ask in asks]
+        assert sum(isinstance(result, str) for result in results) == 4
         await ref.stop()
         await ref.join()
         assert not system_of(sim.system).cells
@@ -611,9 +611,9 @@ def test_in_every_order_a_crash_of_a_worker_or_the_pool_completes_every_ask() ->
         await until(lambda: log.running == 2)
         one: ActorRef[Any] = await sim.system.get_actor("/pool/1")
         sim.crash(ref if whole else one)
-        got = [await outcome(ask) for ask in asks]
-        crashed = [each for each in got if isinstance(each, ActorStopped)]
-        assert len(crashed) == (4 if whole else 1), got
+        results = [await outcome(ask) for ask in asks]
+        crashed = [result for result in results if isinstance(result, ActorStopped)]
+        assert len(crashed) == (4 if whole else 1), results
 
     for whole in (True, False):
 

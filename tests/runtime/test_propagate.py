@@ -76,7 +76,7 @@ class Witness(Actor[Any]):
 
     @handler
     def as_program(self, seconds: float) -> Any:
-        return gather([free_sleep(seconds).then(free_call(seen))]).map(lambda found: found[0])
+        return gather([free_sleep(seconds).then(free_call(seen))]).map(lambda results: results[0])
 
 
 @pytest.mark.parametrize("message", ["now", 1, 1.0])
@@ -84,8 +84,8 @@ class Witness(Actor[Any]):
 def test_a_handler_sees_the_value_of_its_sender(world: World, kind: str, message: object) -> None:
     async def body(system: ActorSystem) -> None:
         how: Any = {"concurrency": 2} if kind == "concurrent" else {}
-        made = pool(Witness, 2) if kind == "pool" else Witness
-        ref = await request("spawner", lambda: system.spawn(made, **how))
+        factory = pool(Witness, 2) if kind == "pool" else Witness
+        ref = await request("spawner", lambda: system.spawn(factory, **how))
         asks = [request(name, lambda: ref.ask(message)) for name in "abc"]
         assert await asyncio.gather(*asks, ref.ask(message)) == ["a", "b", "c", "unset"]
         assert await ref.ask("log") == ["unset"]
@@ -96,12 +96,12 @@ def test_a_handler_sees_the_value_of_its_sender(world: World, kind: str, message
 def test_what_a_handler_sets_does_not_reach_the_next_message(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         ref = await system.spawn(Witness)
-        assert [await ref.ask(each) for each in ("set", "now", "other")] == [
+        assert [await ref.ask(message) for message in ("set", "now", "other")] == [
             "its own",
             "unset",
             "kept",
         ]
-        asks = [ref.ask_nowait(each) for each in (1, "set", "now")]  # in one turn
+        asks = [ref.ask_nowait(message) for message in (1, "set", "now")]  # in one turn
         assert await asyncio.gather(*asks) == ["unset", "its own", "unset"]
 
     run(world, body)
@@ -118,8 +118,8 @@ def test_values_follow_programs_to_virtual_and_ephemeral_actors(world: World, at
 
     async def body(system: ActorSystem) -> None:
         both = gather([branch("own"), branch("")], concurrency=at_once)
-        found = await request("a", lambda: system.run_free(both))
-        assert found == [("own", "own"), ("a", "a")]
+        result = await request("a", lambda: system.run_free(both))
+        assert result == [("own", "own"), ("a", "a")]
         assert await system.run_free(both) == [("own", "own"), ("unset", "unset")]
         assert seen() == "unset"
 

@@ -94,7 +94,7 @@ class Worker(Actor[Job]):
                 await asyncio.gather(asyncio.sleep(100), self.context.system.shutdown())
             case "shutdown by a program":
                 await self.context.run_free(free_call(self.context.system.shutdown).timeout(90))
-            case "shutdown and go on":
+            case "shutdown without waiting":
                 task = asyncio.ensure_future(self.context.system.shutdown())
                 log.append(task)
             case "stubborn":
@@ -165,7 +165,7 @@ def test_after_current_ends_the_current_messages_and_refuses_the_queued(world: W
         assert not current.done()
         await ending
         assert await current is None
-        return [letter.message for letter in system.dead_letters]
+        return [dead_letter.message for dead_letter in system.dead_letters]
 
     assert world.run(body) == [Job("echo", "told")]
     assert "a echo" not in log
@@ -405,8 +405,8 @@ def test_each_condition_is_asked_as_often_as_it_says(world: World) -> None:
 async def test_another_shutdown_ends_the_wait_for_a_condition(system: ActorSystem) -> None:
     await system.spawn(Worker, "a")
     waiting = await later(system.shutdown(When(lambda: False, poll=1e5), timeout=None))
-    given_up = await later(system.shutdown(When(lambda: False), timeout=None))
-    given_up.cancel()
+    abandoned = await later(system.shutdown(When(lambda: False), timeout=None))
+    abandoned.cancel()
     await asyncio.sleep(1)
     assert not system_of(system).closing
     began = now()
@@ -525,7 +525,7 @@ def test_once_begun_nothing_comes_in_from_outside(world: World, settings: SpawnO
         assert now() - began < 1
         assert not work.done()
         await ending
-        return [(letter.target, letter.reason) for letter in system.dead_letters]
+        return [(dead_letter.target, dead_letter.reason) for dead_letter in system.dead_letters]
 
     reason = "accepts no more messages from outside, because the system is shutting down"
     targets = ["/sim/busy", "/sim/busy", "/sim/idle", "/sim/idle"]
@@ -549,7 +549,7 @@ def test_tasks_of_an_actor_that_is_told_something_in_a_drain_may_ask(
     assert "third echo" in log
 
 
-def test_the_finalisers_of_runs_use_the_actors_while_outsiders_may_not(world: World) -> None:
+def test_the_finalizers_of_runs_use_the_actors_while_outsiders_may_not(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         a = await system.spawn(Worker, "a")
         value = free_sleep(1e6).ensure(free_sleep(1).then(free_ask(a, Job("echo", 1)).attempt()))
@@ -584,7 +584,7 @@ async def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang_o13(
 def test_a_handler_may_begin_it_without_waiting(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         a = await system.spawn(Worker, "a")
-        await a.ask(Job("shutdown and go on"))
+        await a.ask(Job("shutdown without waiting"))
         await a.join()
         await log[0]
 
@@ -609,8 +609,8 @@ def test_asks_never_hang_whatever_becomes_of_them_o5_o12_g6(world: World) -> Non
         ]
         running = await later(a.ask(Job("sleep", 3)))
         queued = [asyncio.ensure_future(a.ask(Job("echo", n))) for n in range(3)]
-        given_up = await later(a.ask(Job("echo", "nobody waits")))
-        given_up.cancel()
+        abandoned = await later(a.ask(Job("echo", "nobody waits")))
+        abandoned.cancel()
         await a.tell("unknown")
         await asyncio.sleep(1)
         await system.shutdown()
@@ -651,7 +651,7 @@ def test_a_drain_ends_after_failures_and_waits_for_the_siblings_o9(world: World)
         await refs[2].tell("unknown")
         await asyncio.sleep(1)
         await system.shutdown()
-        return [letter.message for letter in system.dead_letters]
+        return [dead_letter.message for dead_letter in system.dead_letters]
 
     assert world.run(body) == ["unknown"]
     assert log[0] == "w0 stopped"  # to be restarted
@@ -757,7 +757,7 @@ async def test_after_it_tells_are_dead_letters_and_asks_fail_at_once(system: Act
         await system.run_free(free_sleep(1))
     await a.stop("now")
     await a.join()
-    assert [letter.target for letter in system.dead_letters] == ["/sim/a"] * 2
+    assert [dead_letter.target for dead_letter in system.dead_letters] == ["/sim/a"] * 2
 
 
 # ---------------------------------------------------------------- every interleaving

@@ -99,14 +99,14 @@ class Counter(Actor[Count | Ping]):
 
 async def counter(system: ActorSystem, **options: Any) -> tuple[ActorRef[Count | Ping], Counter]:
     """Start a counter and return it, too."""
-    made: list[Counter] = []
+    instances: list[Counter] = []
 
     def make() -> Counter:
-        made.append(Counter())
-        return made[-1]
+        instances.append(Counter())
+        return instances[-1]
 
     ref = await system.spawn(make, None, **options)
-    return ref, made[0]
+    return ref, instances[0]
 
 
 async def _items(ref: ActorRef[Any], message: Any) -> list[Any]:
@@ -235,7 +235,8 @@ async def test_a_failure_after_the_last_item_that_was_taken_is_told(
             break
     elif way == "async with":
         async with ref.ask_stream(count) as items:
-            assert [await anext(items), await anext(items)] == [0, 1]
+            assert await anext(items) == 0
+            assert await anext(items) == 1
             await asyncio.sleep(1)
     else:
 
@@ -246,7 +247,7 @@ async def test_a_failure_after_the_last_item_that_was_taken_is_told(
             yield from free_sleep(1)
 
         await system.run_free(takes())
-    assert [type(each) for each in told] == ([] if error is Declared else [error])
+    assert [type(failure) for failure in told] == ([] if error is Declared else [error])
 
 
 async def test_the_next_message_after_a_failure_finds_a_new_instance(system: ActorSystem) -> None:
@@ -263,17 +264,17 @@ async def test_a_handler_killed_in_mid_stream_ends_it_with_actor_stopped(
     system: ActorSystem, pause: float
 ) -> None:
     ref, actor = await counter(system)
-    got: list[int] = []
+    received: list[int] = []
 
     async def takes() -> None:
         async for item in ref.ask_stream(Count(99, pause), credits=2):
-            got.append(item)
+            received.append(item)
             if item == 3:
                 await ref.stop("now")
 
     with pytest.raises(ActorStopped):
         await takes()
-    assert got == list(range(len(got)))
+    assert received == list(range(len(received)))
     await ref.join()
     assert actor.log[-1] == "end"
     with pytest.raises(ActorStopped):
@@ -286,12 +287,12 @@ async def test_a_handler_killed_in_mid_stream_ends_it_with_actor_stopped(
 
 async def test_a_graceful_stop_lets_the_stream_end_first(system: ActorSystem) -> None:
     ref, _ = await counter(system)
-    got: list[int] = []
+    received: list[int] = []
     async for item in ref.ask_stream(Count(9, 1), credits=2):
-        got.append(item)
+        received.append(item)
         if item == 1:
             await ref.stop()
-    assert got == list(range(9))
+    assert received == list(range(9))
     await ref.join()
 
 
@@ -320,8 +321,8 @@ async def test_nobody_and_an_address_alone_say_so(system: ActorSystem) -> None:
 
 async def _is_left(ref: ActorRef[Count | Ping], actor: Counter) -> None:
     """See that the handler was stopped, and that the actor lives on."""
-    made = actor.made
-    assert await ref.ask(Ping(), timeout=1000) <= made + 1
+    produced = actor.made
+    assert await ref.ask(Ping(), timeout=1000) <= produced + 1
     assert actor.log[-1] == "end"
     assert "GeneratorExit" in actor.log or "CancelledError" in actor.log
 
@@ -456,7 +457,7 @@ class Taker(Actor[Count]):
 async def test_who_is_cancelled_leaves_although_the_error_is_kept(
     system: ActorSystem, way: str, takes: Any
 ) -> None:
-    """What is raised keeps all the frames between, and they what they have in variables."""
+    """An exception keeps the frames of its traceback alive, and with them their variables."""
     ref, actor = await counter(system)
     message = Count(1000, pause=2)
     kept: list[Any] = []
@@ -527,7 +528,7 @@ async def test_one_of_several_takers_may_be_cancelled(system: ActorSystem) -> No
     await asyncio.sleep(2)
     tasks[1].cancel()
     done = await asyncio.gather(*tasks, return_exceptions=True)
-    assert [type(each) for each in done[:2]] == [asyncio.CancelledError] * 2
+    assert [type(result) for result in done[:2]] == [asyncio.CancelledError] * 2
     assert done[2] is None
     assert sorted(taken) == list(range(6))
     assert actor.log[-1] == "end"
@@ -601,7 +602,7 @@ async def test_a_cancellation_meant_for_a_handler_that_ended_hits_no_other(
     await asyncio.sleep(0)
     pings = [ref.ask_nowait(Ping()) for _ in range(2)]
     await first
-    assert [await each for each in pings] == [1, 1]
+    assert [await ping for ping in pings] == [1, 1]
 
 
 async def test_a_handler_that_swallows_its_cancellation_is_ended_at_its_next_item(
@@ -700,7 +701,8 @@ def test_the_crash_of_its_asker_stops_the_handler() -> None:
             await asyncio.sleep(5)
             sim.crash(asker)
             await ref.ask(Ping())
-            assert not actor.log or actor.log[-1] == "end"
+            if actor.log:  # the handler has begun
+                assert actor.log[-1] == "end"
 
         return scenario
 
@@ -763,17 +765,17 @@ async def test_whoever_asked_the_asker_limits_the_wait_for_items(system: ActorSy
             return -1
 
     ref, actor = await counter(system)
-    made: list[Passes] = []
+    instances: list[Passes] = []
 
     def make() -> Passes:
-        made.append(Passes(ref))
-        return made[-1]
+        instances.append(Passes(ref))
+        return instances[-1]
 
     passes = await system.spawn(make)
     with pytest.raises(AskTimeout):
         await passes.ask(Ping(), timeout=5)
     await asyncio.sleep(10)
-    assert made[0].ended == ["timeout"]
+    assert instances[0].ended == ["timeout"]
     await _is_left(ref, actor)
 
 
@@ -799,8 +801,8 @@ async def test_a_token_cancels_a_stream_at_once(system: ActorSystem, begun: bool
         with pytest.raises(AskCancelled):
             await waits
     assert loop.time() - then < 1
-    made = actor.made
-    assert await ref.ask(Ping()) == made + (0 if begun else 1)
+    produced = actor.made
+    assert await ref.ask(Ping()) == produced + (0 if begun else 1)
 
 
 async def test_a_token_that_is_cancelled_after_the_last_item_changes_nothing(
@@ -883,13 +885,13 @@ async def test_a_stream_may_be_passed_on_and_shared(system: ActorSystem) -> None
     """Every item goes to one of those who take them, and all of them see the end."""
     ref, _ = await counter(system)
     stream = ref.ask_stream(Count(9, 1), credits=2)
-    got: list[int] = []
+    received: list[int] = []
 
     async def takes() -> None:
-        got.extend([item async for item in stream])
+        received.extend([item async for item in stream])
 
     await asyncio.gather(takes(), takes(), takes())
-    assert sorted(got) == list(range(9))
+    assert sorted(received) == list(range(9))
     failing = ref.ask_stream(Count(2, 1, ValueError))
 
     async def fails() -> None:
@@ -912,8 +914,8 @@ async def test_branches_of_a_program_share_a_stream(system: ActorSystem) -> None
     def takes() -> Do[Any, Any]:
         replies = yield from free_ask_stream(ref, Count(8, 1), credits=1)
         taking = yield from gather([replies.to_list() for _ in range(3)])
-        got = [item for items in taking for item in items]
-        return sorted(got)
+        received = [item for items in taking for item in items]
+        return sorted(received)
 
     assert await system.run_free(takes()) == list(range(8))
 
@@ -925,18 +927,18 @@ async def test_a_stream_under_race_and_timeout(system: ActorSystem) -> None:
     await _is_left(ref, actor)
 
     @program
-    def goes_on() -> Do[Any, Any]:
+    def continues() -> Do[Any, Any]:
         replies = yield from free_ask_stream(ref, Count(3, 5))
         late = yield from replies.next().timeout(1).attempt()
         return late.failure(), (yield from replies.to_list())
 
-    late, items = await system.run_free(goes_on())
+    late, items = await system.run_free(continues())
     assert late is not None
     assert items == [0, 1, 2]
 
 
 def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
-    """What closes a stream at the end of its program goes when the stream does."""
+    """The finalizer that closes a stream at the end of its program is removed with the stream."""
     kept: list[Any] = []
 
     async def body(system: ActorSystem) -> None:
@@ -959,7 +961,7 @@ def test_a_run_that_opens_many_streams_keeps_none(world: World) -> None:
         await system.run_free(opens())
 
     world.run(body)
-    assert [len(each) for each in kept] == [0]
+    assert [len(entry) for entry in kept] == [0]
 
 
 # ---------------------------------------------------------------- from inside of handlers
@@ -1021,7 +1023,7 @@ class To(Message[Any]):
 
 
 class AsksBack(Actor[Count | To]):
-    """Asks for the sum while it counts for it."""
+    """Asks for the sum while it still streams the numbers of that sum."""
 
     other: Any = None
 
@@ -1042,10 +1044,10 @@ async def test_a_circle_through_a_stream_is_a_deadlock(system: ActorSystem, kind
     await back.ask(To(summing))
     with pytest.raises((Deadlock, HandlerFailed)) as caught:
         await summing.ask(Sum(1))
-    found: Any = caught.value
-    while isinstance(found, HandlerFailed):
-        found = found.cause
-    assert isinstance(found, Deadlock)
+    cause: Any = caught.value
+    while isinstance(cause, HandlerFailed):
+        cause = cause.cause
+    assert isinstance(cause, Deadlock)
 
 
 class Interrupts(Actor[Sum]):
@@ -1084,11 +1086,11 @@ async def test_asking_the_actor_that_waits_for_its_items_to_be_taken_is_a_deadlo
     asks: ActorRef[Any] = await system.spawn(lambda: kind(ref), "asks")
     with pytest.raises((Deadlock, HandlerFailed)) as caught:
         await asks.ask(Sum(9))
-    found: Any = caught.value
-    while isinstance(found, HandlerFailed):
-        found = found.cause
-    assert isinstance(found, Deadlock)
-    assert "the request for the next item" in str(found)
+    cause: Any = caught.value
+    while isinstance(cause, HandlerFailed):
+        cause = cause.cause
+    assert isinstance(cause, Deadlock)
+    assert "the request for the next item" in str(cause)
 
 
 @program
@@ -1238,8 +1240,8 @@ async def test_middleware_stands_around_the_whole_stream(system: ActorSystem) ->
     ref, _ = await counter(system, middlewares=[Around()])
     assert [item async for item in ref.ask_stream(Count(3))] == [0, 1, 2]
     assert log == ["before", "after"]
-    found, _ = await counter(system, middlewares=[Instead()])
-    other: ActorRef[Any] = found
+    intercepted, _ = await counter(system, middlewares=[Instead()])
+    other: ActorRef[Any] = intercepted
     assert await _items(other, Count(3)) == ["instead"]
 
 
@@ -1406,9 +1408,9 @@ def test_a_cancelled_task_of_the_parent_has_waited_for_the_child(world: World) -
 def test_a_living_actor_streams_and_lives_on(world: World) -> None:
     async def what(self: Parent) -> Any:
         ref = await self.context.system.spawn(Counter, "counter")
-        got = [item async for item in self.context.stream(ref, Count(2))]
+        received = [item async for item in self.context.stream(ref, Count(2))]
         async for item in self.context.stream("/counter", Count(100)):
-            got.append(item)
+            received.append(item)
             break
         with pytest.raises(ValueError, match="is an existing actor"):
             self.context.stream(ref, Count(1), name="x")
@@ -1417,7 +1419,7 @@ def test_a_living_actor_streams_and_lives_on(world: World) -> None:
             wrong(7, Count(1))
         with pytest.raises(ActorNotFound):
             wrong("/countr", Count(1))
-        return got, ref.is_alive
+        return received, ref.is_alive
 
     assert as_parent(world, what) == ([0, 1, 0], True)
 
@@ -1436,7 +1438,7 @@ class Slow(Actor[str]):
             self.ended = True
 
 
-async def test_a_reader_whose_time_is_up_goes_on_after_the_end_of_the_handler(
+async def test_a_reader_whose_time_is_up_resumes_after_the_end_of_the_handler(
     system: ActorSystem,
 ) -> None:
     slow = Slow()
@@ -1450,7 +1452,7 @@ async def test_a_reader_whose_time_is_up_goes_on_after_the_end_of_the_handler(
 async def test_readers_that_gave_up_are_forgotten_while_nothing_comes(system: ActorSystem) -> None:
     def futures() -> int:
         gc.collect()
-        return sum(type(each) is asyncio.Future for each in gc.get_objects())
+        return sum(type(value) is asyncio.Future for value in gc.get_objects())
 
     ref = await system.spawn(Slow)
     before = futures()

@@ -192,7 +192,9 @@ def test_w10_restarting_an_actor_that_spawns_children_in_on_started_keeps_it_ali
         strategy = OneForOneStrategy(decider=says(directive))
         boss, a, b, c = await spawned(system, strategy)
         await crash(boss if directive is Directive.RESTART else a)
-        assert await boss.ask(Children()) == ["a", "b", "c"] or directive is Directive.ESCALATE
+        children = await boss.ask(Children())
+        if directive is Directive.RESTART:
+            assert children == ["a", "b", "c"]
         await asyncio.sleep(1)
         assert await boss.ask(Children()) == ["a", "b", "c"]
         assert not any(old.is_alive for old in (a, b, c))
@@ -377,7 +379,7 @@ def test_after_a_restart_that_fails_the_next_message_tries_again(
         assert pauses[0] < pauses[1] < pauses[2] < 2
         await ref.tell("is a dead letter")
         await asyncio.sleep(9)
-        assert [letter.message for letter in system.dead_letters] == ["is a dead letter"]
+        assert [dead_letter.message for dead_letter in system.dead_letters] == ["is a dead letter"]
         Depends.away = False
         began = now()
         assert await ref.ask("back") == "back"
@@ -541,7 +543,7 @@ def test_w40_what_a_hook_of_a_restart_raises_is_logged(
 
 
 class Special(OSError):
-    """More specific."""
+    """A subclass, for a decider that must prefer the more specific class."""
 
 
 @pytest.mark.parametrize(
@@ -904,7 +906,7 @@ class Keeps(Boss):
     keep_children = True
 
 
-def test_kept_children_go_on_and_the_new_instance_finds_them(world: World) -> None:
+def test_kept_children_keep_running_and_the_new_instance_finds_them(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         boss = await system.spawn(lambda: Keeps(None), "boss")
         a = await system.get_actor("/boss/a")
@@ -1060,7 +1062,7 @@ def test_a_back_off_begins_afresh_after_a_window_without_restarts(world: World) 
         assert [round(seconds) for seconds in waited] == [2, 4, 2]
 
 
-def test_mail_waits_during_a_back_off_and_timeouts_work(world: World) -> None:
+def test_messages_wait_during_a_back_off_and_timeouts_work(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         system_of(system).strategy = OneForOneStrategy(backoff=spaced(50.0))
         ref = await system.spawn(Timed)
@@ -1461,15 +1463,15 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
         children = [await system.get_actor(f"/boss/{name}") for name in "abc"]
 
         async def client(number: int) -> int:
-            got = 0
+            replies = 0
             for message in ("work", "crash", "ask", "work")[number:]:
-                child = children[(number + got) % 3]
-                got += 1
+                child = children[(number + replies) % 3]
+                replies += 1
                 try:
                     assert await child.ask(message) == "work"
                 except (ValueError, ActorStopped, AskTimeout):
                     pass
-            return got
+            return replies
 
         clients = [asyncio.ensure_future(client(number)) for number in range(3)]
         if system_of(system).world.random.random() < 0.5:

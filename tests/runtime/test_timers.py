@@ -41,7 +41,7 @@ class Clock(Actor[Tick | Act]):
     """Logs when it hears a tick, in whole seconds."""
 
     def on_stopped(self) -> Any:
-        # Slower than the timers that end by then. The last one never fires, either.
+        # This is slower than the timers, which have ended by then. The last one never fires.
         return free_sleep(15).then(schedule_once(1, ActorRef.at("/other"), Tick(99)))
 
     @handler
@@ -91,9 +91,9 @@ def test_a_message_is_told_after_its_delay(world: World) -> None:
             yield from schedule_once(12.0, ActorRef.at("/clock"), Tick(2))
             return "at once", len(log)
 
-        got = await system.run_free(schedules())
+        result = await system.run_free(schedules())
         assert len(system_of(system).timers) == 3
-        return got
+        return result
 
     assert run(world, body) == ("at once", 0)
     assert log == [(0, 0), (2, 12), (1, 30)]

@@ -45,6 +45,7 @@ from effactor.actors import (
     VirtualId,
 )
 from effactor.errors import (
+    ActiveElsewhere,
     ActorStopped,
     AskCancelled,
     AskTimeout,
@@ -118,7 +119,7 @@ async def test_the_first_message_starts_the_actor_and_idleness_stops_it(
 
 
 async def test_concurrent_first_messages_build_exactly_one_instance(system: ActorSystem) -> None:
-    # O18: an async builder and three first messages built three instances there.
+    # O18: an async builder and three first messages built three instances in that system.
     registry = VirtualActorRegistry(system)
     asks = (registry.ask(Session, "a", number) for number in range(100))
     replies = await asyncio.gather(*asks)
@@ -149,7 +150,7 @@ async def test_a_failing_on_started_fails_all_who_wait_and_the_next_message_trie
     errors = await asyncio.gather(*asks, return_exceptions=True)
     assert [type(error) for error in errors] == [ConnectionError] * 3
     assert log == ["try"]
-    assert [letter.message for letter in system.dead_letters] == ["lost"]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == ["lost"]
     assert "failed to start" in system.dead_letters[0].reason
     await asyncio.sleep(1)
     assert not registry.active_ids
@@ -276,7 +277,7 @@ async def test_a_program_takes_the_items_of_a_virtual_actor_one_by_one(system: A
         replies = yield from free_ask_stream(virtual(Counter, "c"), Count(1000), credits=1)
         return (yield from replies.next())
 
-    listed = free_ask_stream(virtual(Counter, "c"), Count(3)).bind(lambda each: each.to_list())
+    listed = free_ask_stream(virtual(Counter, "c"), Count(3)).bind(lambda stream: stream.to_list())
     assert not registry.active_count
     assert await system.run_free(listed) == [0, 1, 2]
     assert await system.run_free(first_of_many()) == Some(0)
@@ -308,9 +309,9 @@ async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
     registry = VirtualActorRegistry(system)
     for kind in (Broken, NotStarting):
         asked = free_ask(virtual(kind, "b"), "x")
-        streamed = free_ask_stream(virtual(kind, "b"), "x").bind(lambda each: each.to_list())
-        for each in (asked, streamed):
-            failed = await system.run_free(each.exit())
+        streamed = free_ask_stream(virtual(kind, "b"), "x").bind(lambda stream: stream.to_list())
+        for request in (asked, streamed):
+            failed = await system.run_free(request.exit())
             assert isinstance(failed, FailedWith)
             assert type(failed.error) is HandlerFailed
             assert isinstance(failed.error.cause, LookupError)
@@ -446,7 +447,7 @@ async def test_the_next_instance_is_run_as_the_latest_message_says(system: Actor
         await registry.tell(Session, "s", 3)
 
 
-async def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(
+async def test_messages_behind_the_one_that_stops_the_actor_go_to_the_next_incarnation(
     system: ActorSystem,
 ) -> None:
     class OneTime(Actor[int]):
@@ -465,7 +466,7 @@ async def test_mail_behind_the_message_that_stops_the_actor_goes_to_the_next(
 
 
 async def test_no_ask_fails_at_the_idle_boundary(system: ActorSystem) -> None:
-    # W19: 145 of 2000 asks failed there.
+    # W19: 145 of 2000 asks failed in that system.
     class Brief(Actor[int]):
         def stop_policy(self) -> StopPolicy:
             return AfterIdle(seconds=1)
@@ -555,7 +556,7 @@ async def test_an_ask_cycle_across_the_boundary_is_reported(system: ActorSystem)
     await stopping
 
 
-async def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for_ever(
+async def test_an_actor_that_stops_before_it_handles_anything_is_not_started_forever(
     world: World,
     system: ActorSystem,
 ) -> None:
@@ -574,7 +575,7 @@ async def test_an_actor_that_stops_before_it_handles_anything_does_not_go_on_for
     outcome: Any
     (outcome,) = await asyncio.gather(registry.ask(Shy, "s", "x"), return_exceptions=True)
     if world.name.startswith("simulated") and outcome == "x":
-        return  # there, the message may come before the stop
+        return  # in this world, the message may come before the stop
     assert isinstance(outcome, ActorStopped)
     assert "100 times in a row" in str(outcome)
     assert Shy.made == 101
@@ -669,11 +670,11 @@ async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
     with pytest.raises(ActorStopped):
         await asked
     await stopping
-    assert [letter.message for letter in system.dead_letters] == [3]
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [3]
 
 
 class Overlapping(Actor[Any], reentrant=True):
-    """Returns itself, or in a second what a function returns that it was sent."""
+    """Replies with itself; or, if sent a function, with its result after a second."""
 
     async def on_receive(self, message: Any) -> Any:
         if isinstance(message, str):
@@ -939,7 +940,9 @@ async def _sent(
     return list(log)
 
 
-async def test_a_virtual_actor_that_fails_restarts_and_keeps_its_mail(system: ActorSystem) -> None:
+async def test_a_virtual_actor_that_fails_restarts_and_keeps_its_messages(
+    system: ActorSystem,
+) -> None:
     registry = VirtualActorRegistry(system)
     registry.on_deactivate(log.append)
     assert await _sent(registry, "a", "fail", "b", "c") == [
@@ -996,7 +999,7 @@ async def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(
 ) -> None:
     system_of(system).strategy = AllForOneStrategy(max_restarts=2)
     registry = VirtualActorRegistry(system)
-    for id_ in ("g", "h"):  # theirs count for themselves
+    for id_ in ("g", "h"):  # the restarts of each are counted separately
         with pytest.raises(ValueError, match="broken"):
             await registry.ask(Fragile, id_, "fail")
         await registry.ask(Fragile, id_, "x")
@@ -1011,7 +1014,7 @@ async def test_restarts_of_a_virtual_actor_are_counted_for_each_incarnation(
     ]
 
 
-async def test_mail_waits_while_a_virtual_actor_backs_off(system: ActorSystem) -> None:
+async def test_messages_wait_while_a_virtual_actor_backs_off(system: ActorSystem) -> None:
     system_of(system).strategy = OneForOneStrategy(backoff=spaced(5))
     registry = VirtualActorRegistry(system, idle_seconds=1)
     begun = asyncio.get_running_loop().time()
@@ -1024,12 +1027,12 @@ async def test_mail_waits_while_a_virtual_actor_backs_off(system: ActorSystem) -
     await asyncio.sleep(1)
     ref: ActorRef[str] = await system.get_actor(PATH)
     log.clear()
-    await ref.stop("current")  # ends the wait, and the mail goes to the next
+    await ref.stop("current")  # ends the wait, and the next incarnation gets the messages
     assert await waiting == 1
     assert log == ["made", "starts", "x 1"]
 
 
-async def test_a_restart_that_fails_leaves_the_mail_to_the_next_incarnation(
+async def test_a_restart_that_fails_leaves_the_messages_to_the_next_incarnation(
     system: ActorSystem,
 ) -> None:
     class Flickers(Fragile):
@@ -1108,14 +1111,14 @@ async def test_known_ids_are_the_active_ones_and_those_in_the_store(system: Acto
     await store.put("somebody else's")
     registry = VirtualActorRegistry(system, store)
     await registry.ask(Session, "now", 1)
-    known = await registry.known_ids()
-    assert known == [VirtualId.of(Session, "now"), VirtualId.of(Session, "earlier")]
+    known_ids = await registry.known_ids()
+    assert known_ids == [VirtualId.of(Session, "now"), VirtualId.of(Session, "earlier")]
     await registry.ask(Session, "earlier", 1)
     await registry.deactivate_all()
     assert await registry.known_ids() == []
 
 
-async def test_while_a_store_forgets_an_actor_that_failed_to_start_mail_waits_for_the_next(
+async def test_while_a_store_forgets_an_actor_that_failed_to_start_messages_wait_for_the_next(
     system: ActorSystem,
 ) -> None:
     class Slow(RegistryStore):
@@ -1166,6 +1169,45 @@ async def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
     assert "failed to delete the id of" in caplog.text
     with pytest.raises(ConnectionError, match="list"):
         await registry.known_ids()
+
+
+class ElsewhereStore(RegistryStore):
+    """Says that each actor is active in another process."""
+
+    address = "redis://elsewhere/shop/session"
+
+    async def put(self, key: str) -> None:
+        raise ActiveElsewhere(self.address)
+
+    async def delete(self, key: str) -> None: ...
+
+    async def list_all(self) -> list[str]:
+        return []
+
+
+async def test_an_ask_fails_if_the_actor_is_active_where_the_broker_cannot_reach_it(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system, ElsewhereStore())
+    asks = [registry.ask(Session, "s", number, timeout=100) for number in range(2)]
+    for error in await asyncio.gather(*asks, return_exceptions=True):
+        assert isinstance(error, RuntimeError)
+        assert "the broker of this system cannot reach it" in str(error)
+    assert log == []
+    assert not registry.active_count
+
+
+async def test_a_tell_is_a_dead_letter_if_the_actor_is_active_where_the_broker_cannot_reach_it(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system, ElsewhereStore())
+    await registry.tell(Session, "s", "lost")
+    await asyncio.sleep(1)
+    [dead_letter] = system.dead_letters
+    assert dead_letter.message == "lost"
+    assert dead_letter.target == ElsewhereStore.address
+    assert "the broker of this system cannot reach it" in dead_letter.reason
+    assert log == []
 
 
 # ------------------------------------------------------------ wrong input

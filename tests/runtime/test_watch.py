@@ -495,7 +495,7 @@ def test_cancelling_a_join_never_touches_the_actor_w1(world: World) -> None:
     assert world.run(body) is False
 
 
-async def test_joins_that_were_given_up_are_not_kept(system: ActorSystem) -> None:
+async def test_canceled_joins_are_not_kept(system: ActorSystem) -> None:
     mortal: Any = await system.spawn(Mortal, "m")
     stays = asyncio.ensure_future(mortal.join())
     for _ in range(100):
@@ -523,10 +523,8 @@ def test_watching_is_an_effect_in_the_trace() -> None:
     assert run.error is None
     effects = [(r.kind, r.source, r.target) for r in run.trace.records if "watch" in r.kind]
     assert effects == [("watch", "/b", "/m"), ("unwatch", "/b", "/m")]
-    assert [Watch(ActorRef.at("/m")).describe(), Unwatch(ActorRef.at("/m")).describe()] == [
-        "watch /m",
-        "unwatch /m",
-    ]
+    assert Watch(ActorRef.at("/m")).describe() == "watch /m"
+    assert Unwatch(ActorRef.at("/m")).describe() == "unwatch /m"
 
 
 def test_a_dry_run_records_it_and_watches_nobody() -> None:

@@ -94,7 +94,8 @@ def test_a_scenario_sends_signals_now_or_later() -> None:
         sim.signal("approved", "late", after=9 * DAY)
         sim.signal("approved", "soon", after=DAY)
         sim.signal("approved", "now")
-        assert [sim.run(APPROVAL), sim.run(APPROVAL)] == ["now", "soon"]
+        assert sim.run(APPROVAL) == "now"
+        assert sim.run(APPROVAL) == "soon"
         with pytest.raises(Timeout):
             sim.run(APPROVAL)
         assert sim.run(APPROVAL) == "late"
@@ -157,13 +158,14 @@ class Held:
 
 
 @program
-def countdown(left: int, held: weakref.WeakSet[Held], _own: Held | None = None) -> Do[Any]:
+def countdown(left: int, held: weakref.WeakSet[Held], _keeps_alive: Held | None = None) -> Do[Any]:
     yield from pure(None)
     if left == 0:
         gc.collect()
         return len(held)
-    held.add(own := Held())
-    return Again(countdown(left - 1, held, own))
+    new_value = Held()
+    held.add(new_value)
+    return Again(countdown(left - 1, held, new_value))
 
 
 def in_a_system(given: Program[Any]) -> Any:
@@ -190,7 +192,7 @@ INTERPRETERS: list[Callable[[Any], Any]] = [run_free, in_a_system, in_a_simulati
 
 
 @pytest.mark.parametrize("run", INTERPRETERS)
-def test_a_run_goes_on_in_constant_stack_and_memory(run: Callable[[Any], Any]) -> None:
+def test_a_run_continues_in_constant_stack_and_memory(run: Callable[[Any], Any]) -> None:
     assert run(countdown(3000, weakref.WeakSet())) <= 3
 
 
@@ -229,8 +231,8 @@ def test_handlers_serve_every_round() -> None:
     assert dry_run(second, answers={Number: 4}).outcome == Succeeded(4)
 
 
-def forever(each: Program[Any]) -> Program[Any]:
-    return each.map(lambda _: Again(forever(each)))
+def forever(one_round: Program[Any]) -> Program[Any]:
+    return one_round.map(lambda _: Again(forever(one_round)))
 
 
 def test_an_endless_chain_meets_the_limits() -> None:

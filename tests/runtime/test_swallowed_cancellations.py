@@ -22,7 +22,7 @@ class Work(Message[str]):
 
 
 async def stubborn(naps: int) -> str:
-    """Sleep on whatever happens."""
+    """Keep sleeping, even when canceled."""
     for _ in range(naps):
         try:
             await asyncio.sleep(100)
@@ -71,9 +71,9 @@ def test_a_handler_that_swallows_its_cancellation_is_ended_and_logged(
 
     world.run(body)
     assert log == ["swallowed", "stopped"]
-    assert [
-        "/sim/stubborn" in text and "the handler is closed" in text for text in errors(caplog)
-    ] == [True]
+    [error] = errors(caplog)
+    assert "/sim/stubborn" in error
+    assert "the handler is closed" in error
 
 
 def test_a_handler_that_swallows_and_then_returns_ends_by_itself(
@@ -109,7 +109,7 @@ def test_a_handler_that_cleans_up_has_its_time(
     assert errors(caplog) == []
 
 
-def test_a_token_ends_a_handler_that_swallows_and_the_actor_goes_on(
+def test_a_token_ends_a_handler_that_swallows_and_the_actor_continues(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def body(system: ActorSystem) -> str:
@@ -125,10 +125,10 @@ def test_a_token_ends_a_handler_that_swallows_and_the_actor_goes_on(
 
     assert world.run(body) == "done"
     assert log[0] == "swallowed"
-    said = errors(caplog)
-    assert "still runs 10 s after it was cancelled" in said[0]
+    logged = errors(caplog)
+    assert "still runs 10 s after it was cancelled" in logged[0]
     # A real task raises when it is ended: that is a failure, which nobody hears of otherwise.
-    assert len(said) == (2 if world.name == "tasks" else 1)
+    assert len(logged) == (2 if world.name == "tasks" else 1)
 
 
 def test_a_free_call_that_swallows_its_cancellation_holds_up_nobody(
@@ -149,4 +149,5 @@ def test_a_free_call_that_swallows_its_cancellation_holds_up_nobody(
 
     assert "Timeout(1, 'calling')" in str(world.run(body))
     assert log[:2] == ["swallowed", "swallowed"]
-    assert ["continues without it" in text for text in errors(caplog)] == [True]
+    [error] = errors(caplog)
+    assert "continues without it" in error

@@ -1,4 +1,4 @@
-"""How users get in: nameless systems, started instances, and what reaches an actor by its path."""
+"""Ways to reach actors: nameless systems, started instances, and messages sent to a path."""
 
 from __future__ import annotations
 
@@ -82,7 +82,8 @@ async def test_a_nameless_system_is_called_system(world: World) -> None:
 
 async def test_nameless_systems_that_live_at_once_have_names_of_their_own(world: World) -> None:
     async with ActorSystem() as one, ActorSystem() as two:
-        assert [one.name, two.name] == ["system", "system-2"]
+        assert one.name == "system"
+        assert two.name == "system-2"
         ref = await two.spawn(Counter, "counter")
         assert await two.get_actor("/system-2/counter") == ref
         assert await two.get_actor("/system/counter") == ref  # what its user wrote
@@ -142,7 +143,7 @@ async def test_a_ref_to_a_stopped_actor_is_no_error_for_a_tell(system: ActorSyst
         with pytest.raises(ActorStopped):
             await system.ask(old, Add(1))
         await system.stop(old)
-    assert [letter.message for letter in system.dead_letters] == [Add(1)] * 2
+    assert [dead_letter.message for dead_letter in system.dead_letters] == [Add(1)] * 2
 
 
 @in_one_world

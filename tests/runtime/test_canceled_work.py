@@ -1,6 +1,6 @@
-"""Work that is given up ends at once, and whoever waits for it is told, in every world.
+"""Work that is canceled ends at once, and whoever waits for it is told, in every world.
 
-W2, W3, W4, W14, W26, W33: what others get wrong there.
+The numbers in the names are those of tests/seeds/weaknesses.md: W2, W3, W4, W14, W26 and W33.
 """
 
 from __future__ import annotations
@@ -235,7 +235,8 @@ def test_w14_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
         worker = await system.spawn(Worker, "w")
         mixed = await system.spawn(Mixed, "m", dispatcher="thread")
         name = await mixed.ask(Work(0))
-        assert name.startswith("effactor-thread") or world.name.startswith("simulated")
+        if not world.name.startswith("simulated"):
+            assert name.startswith("effactor-thread")
         assert await mixed.ask(Ask(worker, Work(1))) == 1
         child = await system.get_actor("/m/child")
         # The child has outlived the handler that spawned it.
@@ -247,7 +248,7 @@ def test_w14_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
 # ---------------------------------------------------------------- W26
 
 
-async def test_w26_a_race_that_is_given_up_leaves_no_racer(system: ActorSystem) -> None:
+async def test_w26_an_abandoned_race_leaves_no_racer(system: ActorSystem) -> None:
     racing = race(work(1000), work(1001))
     run = asyncio.ensure_future(system.run_free(racing))
     await asyncio.sleep(1)
@@ -287,7 +288,7 @@ async def test_w33_a_cycle_of_asks_is_reported_with_everybody_on_it(
     text = str(caught.value)
     for who, whom in ("ab", "bc", "ca"):
         assert f"/sim/{who} waits for /sim/{whom}" in text
-    # Nobody on the cycle is lost.
+    # All actors of the cycle still work.
     assert [await ref.ask(Work(0)) for ref in (a, b, c)] == [0, 0, 0]
     assert now() - began < 1
 
