@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.ray import RayHosts
     from effactor_interpreters.remote.mailbox import RedisMailbox
     from effactor_interpreters.remote.registry_store import RedisRegistryStore
-    from effactor_interpreters.runtime.asking.stream_sources import Channel
+    from effactor_interpreters.runtime.asking.channel import Channel
     from effactor_interpreters.runtime.state.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.tracing import trace_messages
@@ -76,7 +76,7 @@ __all__ = [
 # These names load their module at their first use, so that the import is quick.
 _HOMES = {
     "ActorSystem": "effactor_interpreters.runtime.system.actor_system",
-    "Channel": "effactor_interpreters.runtime.asking.stream_sources",
+    "Channel": "effactor_interpreters.runtime.asking.channel",
     "DeadLetter": "effactor_interpreters.runtime.state.dead_letters",
     "Durable": "effactor_interpreters.durable.interpreter",
     "Failure": "effactor_interpreters.simulation.exploration.explore",

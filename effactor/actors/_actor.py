@@ -304,7 +304,7 @@ class Actor(Generic[M_contra]):
         Raises:
             RuntimeError: If the instance was started before, or no event loop is running.
         """
-        from effactor_interpreters.runtime.system.private import start
+        from effactor_interpreters.runtime.system.private_system import start
 
         return start(self, name, props("start", options))
 

@@ -75,7 +75,7 @@ class Meters:
 
 @pytest.fixture
 def meters(monkeypatch: pytest.MonkeyPatch) -> Meters:
-    monkeypatch.setattr(metrics, "_POLL", 0.02)
+    monkeypatch.setattr(metrics, "_POLL_INTERVAL", 0.02)
     return Meters()
 
 

@@ -39,23 +39,6 @@ class Marker:
 SUSPENDED: Final[Any] = Marker("SUSPENDED")
 """What an operation's function returns if it resumes the fiber later."""
 
-LATER: Final[Any] = Marker("LATER")
-"""What the function for `AtOnce` returns if others must have their turn first."""
-
-
-class AtOnce:
-    """The key in an interpreter's table for running an `AskEphemeral` branch without a fiber.
-
-    Such branches are many and short, and a fiber would cost more than the ask. The function takes
-    the node, the owner, the fiber that waits for the branch, and that fiber again as the branch's
-    parent. It returns one of these:
-
-    * a tuple with the result as its only item, if the branch has ended;
-    * a fiber that continues the branch, if it waits;
-    * `LATER`, if others must run first;
-    * None, if the branch needs a fiber from its start.
-    """
-
 
 class OperationFailed(Exception):  # a signal to the engine, not an error
     """Raised by an operation's function to make the operation fail with *error*."""

@@ -36,7 +36,7 @@ from effactor_interpreters.runtime.state.envelope import (
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
-from effactor_interpreters.runtime.system.context import Tick
+from effactor_interpreters.runtime.system.scheduled_messages import Tick
 
 if TYPE_CHECKING:
     from asyncio import Future

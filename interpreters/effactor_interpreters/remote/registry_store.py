@@ -82,7 +82,7 @@ class RedisRegistryStore(RegistryStore):
         self._held_keys: dict[str, None] = {}  # the keys of the actors that are active here
         self._waiting: dict[VirtualId, list[MessageEnvelope]] = {}  # for the result of a claim
         self._cursor = b"0"  # where the search for claims of dead processes continues
-        activations_of(self._system).stand_in = self._new_proxy
+        activations_of(self._system).make_proxy = self._new_proxy
         session.presence.expirations.append(lambda: self._lose(list(self._held_keys)))
         session.renewals.append(self._claim_again)
         session.reconnections.append(self._claim_again)

@@ -4,6 +4,10 @@ Each start of the actor is a new incarnation, with a cell of its own. An incarna
 refuses the messages left in its mailbox, and those that come too late. They wait here until it
 has ended, and then go, in order, to the next incarnation. So there is never more than one at a
 time, and no message is lost between two.
+
+`Activation` is one virtual actor, through all its incarnations. `Activations` is the part of a
+system that has them all. If other processes share the actors, an actor that is not active here is
+reached through a proxy, which finds its process, or claims it and calls `Activation.start`.
 """
 
 from __future__ import annotations
@@ -12,7 +16,7 @@ from asyncio import CancelledError
 from contextvars import Context
 from dataclasses import dataclass, field, replace
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from typing_extensions import override
 
@@ -59,11 +63,10 @@ if TYPE_CHECKING:
 
 Kind: TypeAlias = "type[Actor[Any]]"
 
-_IN_VAIN: Final = 100
-"""Incarnations in a row that may stop before they handle the same message."""
+_MAX_FUTILE_STARTS: Final = 100
+"""How many incarnations in a row may stop without handling the first message that waits."""
 
-
-_TOLD: Final = Callback(lambda _: None)
+_NO_SENDER: Final = Callback(lambda _: None)
 """Takes the place of a sender that waits for room: its `tell` has already returned."""
 
 
@@ -75,15 +78,16 @@ class Activation:
     _activations: Activations
     name: VirtualId  # its class and id
     kind: Kind
-    how: Props  # how its next incarnation is run
+    props: Props  # how its next incarnation is run
     cell: ConfiguredCell = field(init=False)  # the latest incarnation
-    _pending: list[MessageEnvelope] = field(default_factory=list[MessageEnvelope])  # for the next
-    _first: Any = None  # the first message that waited for this incarnation
-    _in_vain: int = 0  # incarnations in a row that have not handled it
+    # The messages that wait for the next incarnation.
+    _pending: list[MessageEnvelope] = field(default_factory=list[MessageEnvelope])
+    _first_pending: MessageEnvelope | None = None  # of those that waited for this incarnation
+    _futile_starts: int = 0  # incarnations in a row that have not handled it
     _failure: BaseException | None = None  # why it did not start
-    _lost: int = 0  # messages of `tell` that were lost because of that
-    _left: bool = False  # whether it has stopped in order
-    _look: TimerHandle | None = None  # until the next `_serve_all`
+    _lost_tells: int = 0  # messages of `tell` that were lost because of that
+    _stopped_cleanly: bool = False  # whether `on_stopped` has ended, unlike in a crash
+    _handlers_timer: TimerHandle | None = None  # until `_handlers_timed_out`
 
     # ------------------------------------------------------------ incarnations
 
@@ -91,50 +95,68 @@ class Activation:
         """Return the present incarnation; if there was none yet, make the first.
 
         It may be stopping: then it passes on what it is sent. What the constructor raises is
-        raised. If the actor may run in another process, the result is what stands in for it.
+        raised. If the actor may run in another process, the result is a proxy for it.
         """
-        active, stand_in = self._activations.active, self._activations.stand_in
-        if self.name not in active and stand_in is not None:
-            check_outside(self._activations.system, "cannot start new actors")
-            self.cell = stand_in(self)
-        elif self.name not in active:
+        activations = self._activations
+        if self.name in activations.active:
+            return self.cell
+        if activations.make_proxy is None:
             self.begin()
-            active[self.name] = self
+            activations.active[self.name] = self
+        else:
+            check_outside(activations.system, "cannot start new actors")
+            # Callers only send to it, which a proxy does like any other cell.
+            self.cell = cast("ConfiguredCell", activations.make_proxy(self))
         return self.cell
 
     def begin(self) -> None:
         """Make an incarnation, and give it the messages that wait."""
         cell = self._activations.incarnate(self)
         self.cell = cell
-        self._left = False
+        self._stopped_cleanly = False
         # This callback must be the first: other joiners may then send to the next incarnation.
         cell.extras.joiners[Callback(self._ended)] = None
         cell.settings.activation = self
         cell.settings.settle()
         if cell.starting:
             cell.system.world.deliver(cell, START)
-        pending, self._pending = self._pending, []
-        self._first = pending[0] if pending else None
-        for item in pending:
-            forward(cell, item)
+        pending = self._take_pending()
+        self._first_pending = pending[0] if pending else None
+        for envelope in pending:
+            forward(cell, envelope)
+
+    def _take_pending(self) -> list[MessageEnvelope]:
+        pending = self._pending
+        self._pending = []
+        return pending
+
+    @property
+    def _is_last_incarnation(self) -> bool:
+        """Whether no other can follow: the system shuts down, and no other process takes over."""
+        return self._activations.system.closing and self._activations.make_proxy is None
 
     def _ended(self, _result: object) -> None:
         """Learn that the incarnation has ended; make the next one if messages wait for it."""
-        activations, cell = self._activations, self.cell
-        if self._look is not None:
-            self._look.cancel()
-            self._look = None
+        activations = self._activations
+        cell = self.cell
+        if self._handlers_timer is not None:
+            self._handlers_timer.cancel()
+            self._handlers_timer = None
         activations.ended(self)
         pending = self._pending
-        if not pending or not self._left or (cell.system.closing and not activations.stand_in):
-            # One that has not stopped in order has crashed: then its messages are lost, too.
-            self._forget(cell.refuse)
+        if not pending or not self._stopped_cleanly or self._is_last_incarnation:
+            # After a crash, the messages that wait are lost like those in the mailbox.
+            self._deactivate(cell.refuse)
             return
-        self._in_vain = self._in_vain + 1 if pending[0] is self._first else 0
-        if self._in_vain >= _IN_VAIN:
-            self._forget(self._refuse_in_vain)
-        elif (stand_in := activations.stand_in) is not None:
-            self._forget(lambda item: forward(stand_in(self), item))
+        if pending[0] is self._first_pending:
+            self._futile_starts += 1
+        else:
+            self._futile_starts = 0
+        make_proxy = activations.make_proxy
+        if self._futile_starts >= _MAX_FUTILE_STARTS:
+            self._deactivate(self._refuse_after_futile_starts)
+        elif make_proxy is not None:
+            self._deactivate(lambda envelope: forward(make_proxy(self), envelope))
         else:
             self.start([])
 
@@ -148,23 +170,23 @@ class Activation:
             raise
         except BaseException as error:  # its constructor is the user's code
             self._failure = error
-            self._forget(self._fail)
-            self._report()
+            self._deactivate(self._fail)
+            self._log_lost_tells()
 
-    def _forget(self, refuse_item: Callable[[Any], object]) -> None:
+    def _deactivate(self, dispose_of: Callable[[MessageEnvelope], object]) -> None:
+        """End the activation, and call a function with each message that still waits."""
         self._activations.active.pop(self.name, None)
-        pending, self._pending = self._pending, []
-        for item in pending:
-            refuse_item(item)
+        for envelope in self._take_pending():
+            dispose_of(envelope)
 
-    def _refuse_in_vain(self, item: Any) -> None:
-        message, reply, path = item.message, item.reply, self.cell.full_path
-        reason = f"stopped {_IN_VAIN} times in a row before it handled a message"
-        refuse(self.cell, message, reply, Refusal(ActorStopped(path, message, reason)))
+    def _refuse_after_futile_starts(self, envelope: MessageEnvelope) -> None:
+        reason = f"stopped {_MAX_FUTILE_STARTS} times in a row before it handled a message"
+        error = ActorStopped(self.cell.full_path, envelope.message, reason)
+        refuse(self.cell, envelope.message, envelope.reply, Refusal(error))
 
     # ------------------------------------------------------------ what its incarnations tell it
 
-    def takes(self, cell: Cell, item: Any) -> bool:
+    def takes(self, cell: Cell, item: object) -> bool:
         """Take an item that an incarnation refuses, for the next one; return whether it did.
 
         What is sent to an incarnation after its end is refused as anywhere else: a ref names one
@@ -173,43 +195,47 @@ class Activation:
         message, reply = unpack_item(item)
         if message is START:
             return True  # it stops before it began
-        is_last = cell.system.closing and not self._activations.stand_in  # in any process
-        if isinstance(message, SystemMessage) or cell.state == STOPPED or is_last:
+        if isinstance(message, SystemMessage) or cell.state == STOPPED or self._is_last_incarnation:
             return False  # there will be no next one
         if reply is not None and reply.done():
             return True
-        if type(message) is not MessageEnvelope:
-            item = in_envelope(cell, message, reply)
-        if self._failure is not None:
-            self._fail(item)
+        if type(message) is MessageEnvelope:
+            envelope = cast("MessageEnvelope", item)
         else:
-            self._pending.append(item)
-            if reply is not None and cell.own_router is not None and cell.own_router.busy:
-                cell.system.loop.call_soon(self._serve)
+            envelope = in_envelope(cell, message, reply)
+        if self._failure is not None:
+            self._fail(envelope)
+            return True
+        self._pending.append(envelope)
+        if reply is not None and cell.own_router is not None and cell.own_router.busy:
+            cell.system.loop.call_soon(self._serve_awaited_asks)
         return True
 
-    def _serve(self, *, patient: bool = True) -> None:
+    def _serve_awaited_asks(self, *, timed_out: bool = False) -> None:
         """Let an incarnation that stops handle the asks that its own handlers may wait for.
 
         The next one would do so too late: it begins when they have ended. Not all such asks can be
-        recognised, so after `HANDLERS_TIMEOUT` those of all actors are handled.
+        recognized, so after `HANDLERS_TIMEOUT` those of all actors are handled.
         """
-        cell, router = self.cell, self.cell.own_router
+        cell = self.cell
+        router = cell.own_router
         if router is None or not router.busy:
             return
-        for item in self._pending[:]:
-            if item.reply is None or item.reply.done() or not router.free:
+        for envelope in list(self._pending):
+            if envelope.reply is None or envelope.reply.done() or not router.free:
                 continue
-            if router.needs(item) or (item.sender_cell is not None and not patient):
-                self._pending.remove(item)
-                router.hand(item)
-        if self._pending and self._look is None:
+            if router.needs(envelope) or (timed_out and envelope.sender_cell is not None):
+                self._pending.remove(envelope)
+                router.hand(envelope)
+        if self._pending and self._handlers_timer is None:
             what = f"time limit of the handlers of {cell.full_path}"
-            self._look = cell.system.world.call_later(HANDLERS_TIMEOUT, self._serve_all, what)
+            self._handlers_timer = cell.system.world.call_later(
+                HANDLERS_TIMEOUT, self._handlers_timed_out, what
+            )
 
-    def _serve_all(self) -> None:
-        self._look = None
-        self._serve(patient=False)
+    def _handlers_timed_out(self) -> None:
+        self._handlers_timer = None
+        self._serve_awaited_asks(timed_out=True)
 
     @property
     def pending_count(self) -> int:
@@ -218,8 +244,11 @@ class Activation:
 
     def forget_canceled_asks(self) -> None:
         """Forget the asks for the next incarnation whose senders have left."""
-        pending = [each for each in self._pending if each.reply is None or not each.reply.done()]
-        self._pending = pending
+        self._pending = [
+            envelope
+            for envelope in self._pending
+            if envelope.reply is None or not envelope.reply.done()
+        ]
 
     def is_owner(self) -> bool:
         """Tell whether no other process may have started the actor meanwhile."""
@@ -248,12 +277,13 @@ class Activation:
     @coroutine
     def leaving(self) -> Steps[None]:
         """Take its name out of the store, after `on_stopped`."""
-        self._report()
-        self._left = True
+        self._log_lost_tells()
+        self._stopped_cleanly = True
         store = self._activations.store
         # If another process got the actor now, later messages would overtake those that wait here.
-        stays = self._pending and self._activations.stand_in and not self.cell.system.closing
-        if store is not None and not stays:
+        is_shared = self._activations.make_proxy is not None
+        keeps_claim = is_shared and bool(self._pending) and not self.cell.system.closing
+        if store is not None and not keeps_claim:
             try:
                 yield from self.cell.finish(store.delete(self.name.key))
             except FATAL:
@@ -267,13 +297,15 @@ class Activation:
 
     # ------------------------------------------------------------ failures
 
-    def _fail(self, item: Any) -> None:
-        message, reply = item.message, item.reply
+    def _fail(self, envelope: MessageEnvelope) -> None:
+        """Fail a message because the actor did not start; or forward it, if it runs elsewhere."""
+        message = envelope.message
+        reply = envelope.reply
         error = self._failure
         assert error is not None
         if isinstance(error, ActiveElsewhere):
             try:
-                forward(self._activations.proxy_for(error.address), item)
+                forward(self._activations.proxy_for(error.address), envelope)
             except Exception as refused:  # its broker does not reach that process, say
                 if reply is None:
                     self.cell.system.dead_letter(message, error.address, str(refused), UNDELIVERED)
@@ -283,36 +315,42 @@ class Activation:
         if reply is not None:
             handler_failed(reply, as_raised(self.cell, message, error))
             return
-        settle(item.remote_delivery)
-        self._lost += 1
+        settle(envelope.remote_delivery)
+        self._lost_tells += 1
         reason = f"failed to start: {quoted(error)}"
         self.cell.system.dead_letter(message, self.cell.full_path, reason)
 
-    def _report(self) -> None:
+    def _log_lost_tells(self) -> None:
         """Log a failure that made messages sent with `tell` dead letters."""
-        error, self._failure = self._failure, None
-        lost, self._lost = self._lost, 0
+        error = self._failure
+        lost = self._lost_tells
+        self._failure = None
+        self._lost_tells = 0
         if lost:
             text = "%s failed to start; unhandled messages: %d"
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
 
 
-def forward(cell: Any, envelope: MessageEnvelope) -> None:
-    """Give an incarnation, or what stands for one elsewhere, what another one has refused."""
+def forward(cell: Cell, envelope: MessageEnvelope) -> None:
+    """Give an incarnation, or the proxy of one, a message that another one has refused."""
     reply = envelope.remote_delivery if envelope.reply is None else envelope.reply
-    envelope.cell, envelope.handled_by, envelope.full = cell, cell, None
+    envelope.cell = cell
+    envelope.handled_by = cell
+    envelope.full = None
     if reply is not None:
         if reply.done():
             return
         redirect(reply, cell)
-    cell.accept(envelope)  # and not through the world: it is there already
+    cell.accept(envelope)  # not through the world, because it has arrived already
     if envelope.reply is not None or cell.is_elsewhere:
         return
-    envelope.remote_delivery, queue = None, cell.queue
+    # What is left is a tell to this process, which may have found the mailbox full.
+    envelope.remote_delivery = None
+    queue = cell.queue
     if envelope.full is None or queue is None:
         settle(reply)
     elif envelope.full is Full.WAIT:
-        queue.blocked.append(BlockedSender(envelope, reply or _TOLD))
+        queue.blocked.append(BlockedSender(envelope, reply or _NO_SENDER))
     elif reply is not None:
         reply.set_exception(queue.full_error(envelope))
     else:
@@ -334,25 +372,27 @@ class Activations(Part):
         self.registry: object = None  # the `VirtualActorRegistry`, if the user has made one
         self.store: RegistryStore | None = None
         self.idle: AfterIdle | None = None  # the stop policy of classes that have none
-        # In which actors are made: they must not get the variables of their first sender.
+        # Actors are created in copies of it: they must not get the variables of their first sender.
         self.context: Context = Context()
         self.active: dict[VirtualId, Activation] = {}
         self.callbacks: dict[object, Callable[[VirtualId], object]] = {}  # of `on_deactivate`
         self.kinds: dict[str, Kind] = {}  # by what paths call them
         self.factories: dict[Kind, Callable[[], Actor[Any]]] = {}
         # If other processes have the same actors: makes the cell for one that is not active here.
-        self.stand_in: Callable[[Activation], Any] | None = None
+        self.make_proxy: Callable[[Activation], Cell] | None = None
 
-    def learn(self, where: str, cls: Kind, factory: Callable[[], Actor[Any]]) -> Kind:
+    def register_class(self, where: str, cls: Kind, factory: Callable[[], Actor[Any]]) -> Kind:
         """Return the class to use for *cls*: itself, or a subclass in `actors=` with its name."""
-        kind, name = kind_of(cls), cls.__name__
-        known = self.kinds.get(kind)
-        if known is not None:
-            stands_in = known in self.factories and issubclass(known, cls)
-            if factory is cls and (known is cls or stands_in):
-                return known
-            if known.__qualname__ != cls.__qualname__:  # else it was defined anew, as in a notebook
-                both = f"{known.__name__} and {name} have the same persistent name {kind!r}"
+        kind = kind_of(cls)
+        name = cls.__name__
+        registered = self.kinds.get(kind)
+        if registered is not None:
+            is_substitute = registered in self.factories and issubclass(registered, cls)
+            if factory is cls and (registered is cls or is_substitute):
+                return registered
+            # With the same name it was defined anew, as in a notebook, and replaces the old one.
+            if registered.__qualname__ != cls.__qualname__:
+                both = f"{registered.__name__} and {name} have the same persistent name {kind!r}"
                 raise TypeError(f"{where}: {both}, and would share their states; change one")
         try:
             signature(factory).bind()
@@ -362,7 +402,7 @@ class Activations(Part):
         self.kinds[kind] = cls
         return cls
 
-    def look(self, where: str, cls: Kind, id_: str, how: SpawnOptions) -> Activation:
+    def activation_for(self, where: str, cls: Kind, id_: str, how: SpawnOptions) -> Activation:
         """Return the activation of a class and an id, which is running if there was one.
 
         *how* are keywords of `spawn`, for its next incarnation.
@@ -372,14 +412,16 @@ class Activations(Part):
         if activation is None:
             self.system.bind()
             check_here(self.system, where)
-            return Activation(self, name, self.learn(where, cls, cls), props(where, how))
-        if activation.kind is not cls and activation.kind is not self.learn(where, cls, cls):
+            return Activation(self, name, self.register_class(where, cls, cls), props(where, how))
+        if activation.kind is not cls and activation.kind is not self.register_class(
+            where, cls, cls
+        ):
             raise TypeError(
                 f"{where}: {name} is already active with another class of the same name; "
                 f"deactivate the actor first, or rename the class {cls.__name__}"
             )
         if how:
-            activation.how = props(where, how)
+            activation.props = props(where, how)
         return activation
 
     @override
@@ -394,13 +436,13 @@ class Activations(Part):
         *bound* is the binding of the ref that has the path.
         """
         if type(bound) is Address:
-            return self.look("virtual", bound.cls, VirtualId.at(path).id, {}).running()
+            return self.activation_for("virtual", bound.cls, VirtualId.at(path).id, {}).running()
         try:
             name = VirtualId.at(path)
             kind = self.kinds[name.kind]
         except (ValueError, KeyError):
             return self.system.cells.get(path)  # a child of a virtual actor, perhaps
-        return self.look("ask", kind, name.id, {}).running()
+        return self.activation_for("ask", kind, name.id, {}).running()
 
     # ------------------------------------------------------------ what activations ask and tell
 
@@ -409,11 +451,11 @@ class Activations(Part):
 
         What the constructor raises is raised.
         """
-        # A copy of its own: the props with which cells are plain are recognised by identity.
-        how = replace(activation.how)
+        # A copy, so that the cell is configured: the default props are recognized by identity.
+        how = replace(activation.props)
         name = activation.name.path.removeprefix("/")
         factory = self.factories.get(activation.kind, activation.kind)
-        cell: Any = self.context.copy().run(create, self.system, None, factory, name, how)
+        cell = self.context.copy().run(create, self.system, None, factory, name, how)
         assert isinstance(cell, ConfiguredCell)
         configuration = cell.settings
         if inbox_at_server(cell) is not None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from typing_extensions import override
 
@@ -21,13 +21,13 @@ from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs._sending import Ask, AskEphemeral
+from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import (
     DEFECT,
     FAILURE,
     FATAL,
     INTERRUPT,
-    LATER,
     SUCCESS,
     SUSPENDED,
     OperationFailed,
@@ -58,54 +58,66 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor_interpreters.fibers.fiber import FiberDeadline
     from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.runs import ProgramRun
     from effactor_interpreters.runtime.state.system import System
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Input:
-    """An input for an actor that has yet to be made: only then is it known what it takes."""
+class PlainInput:
+    """An input of `traverse` for an actor that a function has yet to make.
 
-    given: Any
+    Only the actor tells whether its class wraps inputs in a message, as that of an agent does.
+    """
 
-    def message_for(self, actor: object) -> Any:
+    value: object
+
+    def message_for(self, actor: object) -> object:
         """Return the message for the actor that was made."""
         wrap = getattr(actor, "message_of", None)
-        return self.given if wrap is None else wrap(self.given)
+        return self.value if wrap is None else wrap(self.value)
 
     @override
     def __repr__(self) -> str:
-        return quoted(self.given)
+        return quoted(self.value)
 
 
-def messages_for(system: System, target: Any, inputs: Iterable[Any]) -> Iterable[Any]:
+def messages_for(system: System, target: object, inputs: Iterable[object]) -> Iterable[object]:
     """Make messages of plain inputs, for a target whose class of actors says how.
 
-    For a function that makes an actor they are `Input`s.
+    For a function that makes an actor they are `PlainInput`s.
     """
     kind = target
     if isinstance(target, str):
         target = ActorRef.at(target)
-    if target.__class__ is ActorRef:
-        cell = system.find(target)
+    if isinstance(target, ActorRef):
+        cell = system.find(cast("ActorRef[Any]", target))
         kind = None if cell is None else type(cell.actor)
     elif not isinstance(target, type):
-        return map(Input, inputs)
+        return map(PlainInput, inputs)
     wrap = getattr(kind, "message_of", None)
     return inputs if wrap is None else map(wrap, inputs)
 
 
-def make(owner: Any, actor: Callable[[], Any], name: str | None, message: Any) -> Cell:
+def create_ephemeral(
+    owner: Cell | ProgramRun, actor: Callable[[], Any], name: str | None, message: object
+) -> Cell:
     """Make an ephemeral actor for a message: a child of *owner*, unless that is a run.
 
-    It has yet to start. If it cannot be made, that is a failure, so that a race goes on without it.
+    It has yet to start.
+
+    Raises:
+        OperationFailed: If it cannot be made. That is no defect, so a race continues without it.
+
     """
     cell = _create(owner, actor, name, message)
     cell.extras.ephemeral = True
     return cell
 
 
-def _create(owner: Any, actor: Callable[[], Any], name: str | None, message: Any) -> Cell:
-    parent: Cell | None = getattr(owner, "front", None)  # a run has none
+def _create(
+    owner: Cell | ProgramRun, actor: Callable[[], Any], name: str | None, message: object
+) -> Cell:
+    parent = owner.front if isinstance(owner, Cell) else None
     try:
         return create(owner.system, parent, actor, name)
     except FATAL:
@@ -116,25 +128,25 @@ def _create(owner: Any, actor: Callable[[], Any], name: str | None, message: Any
         raise OperationFailed(HandlerFailed(owner.full_path, message, error)) from None
 
 
-class Starting(replies.FiberWait):
+class _StartWait(replies.FiberWait):
     """Waits for the `on_started` of an ephemeral actor: what that raises is a failure."""
 
-    def __init__(self, fiber: Fiber, target: Cell, about: Any) -> None:
+    def __init__(self, fiber: Fiber, target: Cell, about: object) -> None:
         super().__init__(fiber, target, replies.START_OF)
-        self.about: Any = about  # the message that the actor is for
+        self._about = about  # the message that the actor is for
 
     @override
     def handler_failed(self, error: BaseException) -> None:
         """Fail with what `on_started` raised."""
-        if not isinstance(error, HandlerFailed):  # of its own, if it was cancelled
-            error = HandlerFailed(self.target.full_path, self.about, error)
+        if not isinstance(error, HandlerFailed):  # a canceled hook has this error already
+            error = HandlerFailed(self.target.full_path, self._about, error)
         self.set_exception(error)
 
 
-def start(fiber: Fiber, cell: Cell, about: Any, limit: float | None) -> Any:
+def start_ephemeral(fiber: Fiber, cell: Cell, about: object, limit: float | None) -> object:
     """Run the `on_started` of an ephemeral actor; *fiber* waits for it, *limit* seconds at most."""
     world = cell.system.world
-    wait = Starting(fiber, cell, about)
+    wait = _StartWait(fiber, cell, about)
     fiber.wait(wait)
     if limit is not None and limit != math.inf and not wait.done():
         what = f"timeout of the start of {cell.ref.path}"
@@ -146,17 +158,20 @@ def start(fiber: Fiber, cell: Cell, about: Any, limit: float | None) -> Any:
 class EphemeralAsk(Fiber):
     """One ask of an ephemeral actor, from its start to its end.
 
-    A fiber that runs nothing else, and whose steps are methods: the actor starts, replies,
-    and ends. It is a branch of the program, or the program's own fiber waits for it as for
-    one: so an interrupt finds it.
+    It is a fiber that runs no program. Its steps are methods: the actor starts, is asked, replies,
+    and stops. Each step returns how the ask has ended, or None if it waits; then `_next_step` is
+    called with the outcome of the wait.
+
+    It is a branch of the asking program, or that program's fiber waits for it as for a branch. So
+    an interrupt reaches it.
     """
 
-    __slots__ = ("_begun", "_cell", "_ending", "_next", "node", "performer")
+    __slots__ = ("_cell", "_ending", "_next_step", "_start_began", "node", "performer")
 
     def __init__(
         self,
         node: AskEphemeral[Any, Any],
-        owner: Any,
+        owner: Cell | ProgramRun,
         asker: Fiber | None,
         parent: Fiber | None,
         cell: Cell | None = None,
@@ -165,7 +180,7 @@ class EphemeralAsk(Fiber):
 
         *asker* is the fiber that performs the operation, or that waits for its branch; None for a
         handler that is no program. *parent* is the fiber whose branch that is; None if nothing
-        else runs beside it. *cell* is the actor, if it has been asked at once and goes on.
+        else runs beside it. *cell* is the actor, if it has been asked by `ask_at_once`.
         """
         super().__init__(owner.system.table, owner)
         self.node: AskEphemeral[Any, Any] = node
@@ -174,35 +189,38 @@ class EphemeralAsk(Fiber):
             self.within: tuple[str, ...] = asker.within
             if not asker.masked:
                 self.deadline: FiberDeadline | None = asker.deadline
-        self.performer: Fiber | None = None  # who goes on with the outcome; None for a branch
-        self._begun: float | None = None
-        self._ending: Exit[Any, Any] | None = None
-        self._next: Callable[[int, Any], Exit[Any, Any] | None] = self._started
+        self.performer: Fiber | None = None  # is resumed with the outcome; None for a branch
+        # When `on_started` began, if that counts against a timeout.
+        self._start_began: float | None = None
+        self._ending: Exit[Any, Any] | None = None  # its outcome, once the actor has stopped
+        self._next_step: Callable[[int, Any], Exit[Any, Any] | None] = self._started
         self._cell: Cell
         if cell is not None:
             cell.extras.ephemeral = True
             self._cell = cell
-            self._next = self.replied
+            self._next_step = self.replied
 
-    def set_out(self) -> Exit[Any, Any] | None:
+    def create_and_ask(self) -> Exit[Any, Any] | None:
         """Make the actor and ask it, on the stack of the fiber that performs the operation.
 
         Returns how it ended, or None if it waits.
         """
         node = self.node
-        message, limit = node.message, node.time_limit
-        if type(message) is Input:
-            cell = self._cell = make(self.owner, node.actor, node.name, message.given)
+        message = node.message
+        limit = node.time_limit
+        if type(message) is PlainInput:
+            cell = create_ephemeral(self.owner, node.actor, node.name, message.value)
             message = message.message_for(cell.actor)
             self.node = AskEphemeral(node.actor, message, limit, node.options, node.name)
         else:
-            cell = self._cell = make(self.owner, node.actor, node.name, message)
+            cell = create_ephemeral(self.owner, node.actor, node.name, message)
+        self._cell = cell
         if not cell.starting:
             return self.send(limit)
         if limit is not None and limit != math.inf:
-            self._begun = self.owner.clock()
-        self._next = cell.system.carrier.bound(self._started)
-        start(self, cell, message, limit)
+            self._start_began = self.owner.clock()
+        self._next_step = cell.system.carrier.bound(self._started)
+        start_ephemeral(self, cell, message, limit)
         return None
 
     @override
@@ -212,25 +230,26 @@ class EphemeralAsk(Fiber):
             return self.outcome
         kind, value = self._resumption
         if self.interrupted and not self.masked:
-            kind, value = INTERRUPT, None
+            kind = INTERRUPT
+            value = None
         try:
-            return self._next(kind, value)
+            return self._next_step(kind, value)
         except FATAL as fatal:
             self.die(fatal)
             raise
 
-    def _started(self, kind: int, value: Any) -> Exit[Any, Any] | None:
+    def _started(self, kind: int, value: object) -> Exit[Any, Any] | None:
         if kind != SUCCESS:
             return self.replied(kind, value)
         left = self.node.time_limit
-        if left is not None and self._begun is not None:
-            left = max(0.0, left - (self.owner.clock() - self._begun))
+        if left is not None and self._start_began is not None:
+            left = max(0.0, left - (self.owner.clock() - self._start_began))
         return self.send(left)
 
     def send(self, left: float | None) -> Exit[Any, Any] | None:
         """Ask the actor, which has started; *left* is the rest of the timeout in seconds."""
         node = self.node
-        self._next = self.replied
+        self._next_step = self.replied
         try:
             ask = Ask[Any, Any](self._cell.ref, node.message, left, node.options)
             answer = self.table[Ask](ask, self)
@@ -242,43 +261,47 @@ class EphemeralAsk(Fiber):
             return self.replied(DEFECT, defect)
         return None if answer is SUSPENDED else self.replied(SUCCESS, answer)
 
-    def replied(self, kind: int, value: Any) -> Exit[Any, Any] | None:
+    def replied(self, kind: int, value: object) -> Exit[Any, Any] | None:
         """Take the step after the reply, or after what came instead of it: a failure or defect.
 
         Returns how it ended, or None if it waits.
         """
         if kind == SUCCESS:
-            return self._leave(Succeeded(value), "graceful")
-        if kind == FAILURE:
-            if type(value) is not AskTimeout:
-                # The actor may be ending by itself, and its on_stopped must not be cut short.
-                return self._leave(FailedWith(value), "graceful")
-            limit = self.node.time_limit
-            if limit is not None and self._begun is not None:
-                value = AskTimeout(value.target, self.node.message, limit)  # not what was left
-            return self._leave(FailedWith(value), "now")
-        return self._leave(Died(value) if kind == DEFECT else Interrupted(), "now")
+            return self._stop_actor(Succeeded(value), "graceful")
+        if kind == DEFECT:
+            return self._stop_actor(Died(cast("BaseException", value)), "now")
+        if kind != FAILURE:
+            return self._stop_actor(Interrupted(), "now")
+        if type(value) is not AskTimeout:
+            # The actor may be ending by itself, and its on_stopped must not be cut short.
+            return self._stop_actor(FailedWith(value), "graceful")
+        limit = self.node.time_limit
+        if limit is not None and self._start_began is not None:
+            # The error names the user's timeout, and not what was left of it after the start.
+            value = AskTimeout(value.target, self.node.message, limit)
+        return self._stop_actor(FailedWith(value), "now")
 
-    def _leave(self, ending: Exit[Any, Any], mode: HowToStop) -> Exit[Any, Any] | None:
-        """Have the actor stop, and wait for that: no interrupt shortens it any more."""
+    def _stop_actor(self, ending: Exit[Any, Any], mode: HowToStop) -> Exit[Any, Any] | None:
+        """Stop the actor, and wait for that. Interrupts are masked from here on."""
         cell = self._cell
         self.masked = 1
         self._ending = ending
-        self._next = self._left
+        self._next_step = self._stopped
         stop_cell(cell, mode)
         if cell.state == STOPPED:
             cell.system.world.record_found_closed(cell)
             return self._end(ending)
-        if self.on_end is None:  # the sender does not wait yet
-            self._next = self._told
+        if self.on_end is None:
+            # The sender does not wait yet, so it cannot be told the outcome until the next turn.
+            self._next_step = self._wait_for_stop
             self._resumption = (SUCCESS, None)
             self.begin()
             return None
-        return self._told()
+        return self._wait_for_stop()
 
-    def _told(self, _kind: int = SUCCESS, _value: Any = None) -> Exit[Any, Any] | None:
+    def _wait_for_stop(self, _kind: int = SUCCESS, _value: object = None) -> Exit[Any, Any] | None:
         """Wait for the actor's end, and say how the ask will end: others need not wait for that."""
-        self._next = self._left
+        self._next_step = self._stopped
         wait = replies.LifecycleWait(self, self._cell, replies.END_OF)
         self.wait(wait)
         when_stopped(self._cell, wait)
@@ -286,7 +309,7 @@ class EphemeralAsk(Fiber):
         foretell(self.performer or self, self._ending)
         return None
 
-    def _left(self, _kind: int, _value: Any) -> Exit[Any, Any]:
+    def _stopped(self, _kind: int, _value: object) -> Exit[Any, Any]:
         assert self._ending is not None
         return self._end(self._ending)
 
@@ -309,18 +332,19 @@ class EphemeralAsk(Fiber):
         return self.node.describe() if self.pending is None else self.pending.describe()
 
 
-def ask(node: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
-    """Ask an ephemeral actor: what the operation means."""
+def ask_ephemeral(node: AskEphemeral[Any, Any], fiber: Fiber) -> object:
+    """Perform the operation `AskEphemeral`."""
     answer = ask_at_once(node, fiber.owner, fiber, fiber.parent)
-    if type(answer) is tuple:
-        return answer[0]  # pyright: ignore[reportUnknownVariableType] - of any type
-    if answer is None or answer is LATER:
-        answer = EphemeralAsk(node, fiber.owner, fiber, fiber.parent)
-        answer.set_out()
-    ask: EphemeralAsk = answer
+    if type(answer) is not NoReplyYet:
+        return answer
+    ask = cast("EphemeralAsk | None", answer.fiber)
+    if ask is None:
+        ask = EphemeralAsk(node, fiber.owner, fiber, fiber.parent)
+        ask.create_and_ask()
     outcome = ask.outcome
     if outcome is None:
-        ask.performer, ask.on_end = fiber, fiber.resume_as
+        ask.performer = fiber
+        ask.on_end = fiber.resume_as
         return fiber.wait(ask)
     if isinstance(outcome, Succeeded):
         return outcome.value
@@ -331,69 +355,64 @@ def ask(node: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
 
 
 def ask_at_once(
-    node: AskEphemeral[Any, Any], owner: Any, asker: Fiber | None, parent: Fiber | None
-) -> Any:
-    """Ask an ephemeral actor here and now, if nothing stands in the way.
+    node: AskEphemeral[Any, Any],
+    owner: Cell | ProgramRun,
+    asker: Fiber | None,
+    parent: Fiber | None,
+) -> object:
+    """Create, ask and stop an ephemeral actor on this stack, if nothing stands in the way.
 
-    The arguments are those of an `EphemeralAsk`.
+    It is a shortcut past `EphemeralAsk`, whose fiber costs more than the life of such an actor, and
+    has the same arguments.
 
     Returns:
-        A tuple of the reply alone. If the actor does not end at once, the `EphemeralAsk` that
-        goes on with it; `LATER` if it is others' turn; None if it takes more to start this one.
+        The reply, or `NoReplyYet`, whose fiber is an `EphemeralAsk`.
     """
-    # A shortcut past `EphemeralAsk`, whose fiber costs more than the life of such an actor.
-    system: System = owner.system
-    kind: Any = node.actor
-    behavior = getattr(kind, "__effactor_behavior__", None)
-    if (
-        behavior is None
-        or not behavior.is_simple
-        or behavior.has_stopped
-        or node.time_limit is not None
-        or node.options is not None
-        or node.name is not None
-        or (asker is not None and asker.deadline is not None)
-        or system.observed
-        or system.traced
-        or system.limits
-        or owner.time_limit is not None
-        or not system.native
-        or not system.world.inline
-        or len(system.pool) <= RESERVE
-    ):
-        return None
+    system = owner.system
+    # A function that makes an actor has none.
+    behavior = getattr(node.actor, "__effactor_behavior__", None)
+    if behavior is None or not behavior.is_simple or behavior.has_stopped:
+        return NEEDS_FIBER
+    if node.time_limit is not None or node.options is not None or node.name is not None:
+        return NEEDS_FIBER
+    if owner.time_limit is not None or (asker is not None and asker.deadline is not None):
+        return NEEDS_FIBER
+    if system.observed or system.traced or system.limits:  # the message needs an envelope
+        return NEEDS_FIBER
+    if not system.native or not system.world.inline or len(system.pool) <= RESERVE:
+        return NEEDS_FIBER  # no handler may run on this stack
     message = node.message
     if type(message) not in behavior.every:
-        return None
+        return NEEDS_FIBER
     if not system.time_slice.has_time():
         return LATER
-    cell = _create(owner, kind, None, message)
+
+    cell = _create(owner, node.actor, None, message)
     if not cell.is_plain:  # a part has configured it
         ask = EphemeralAsk(node, owner, asker, parent, cell)
         ask.send(None)
-        return ask
+        return NoReplyYet(ask)
     answer = cell.take_turn((cell, None, message), None)
-    if type(answer) in UNFINISHED:
-        ask = EphemeralAsk(node, owner, asker, parent, cell)
-        if type(answer) is not Raised:
-            return _wait(ask, cell, pending_reply(cell, message, ask, answer))
-        ask.replied(FAILURE, as_failure(cell, message, answer.error))
-        return ask
-    if stop_idle(cell, owner):
-        return (answer,)
+    if type(answer) not in UNFINISHED and stop_idle(cell, owner):
+        return answer
+
     ask = EphemeralAsk(node, owner, asker, parent, cell)
-    ask.replied(SUCCESS, answer)
-    return ask
+    if type(answer) is Raised:
+        ask.replied(FAILURE, as_failure(cell, message, answer.error))
+    elif type(answer) in UNFINISHED:
+        _wait_for_reply(ask, cell, pending_reply(cell, message, ask, answer))
+    else:
+        ask.replied(SUCCESS, answer)
+    return NoReplyYet(ask)
 
 
-def _wait(ask: EphemeralAsk, cell: Cell, reply: Any) -> EphemeralAsk:
-    """Let an ephemeral ask wait for the reply."""
+def _wait_for_reply(ask: EphemeralAsk, cell: Cell, reply: replies.FiberWait) -> None:
+    """Set the timer of an ephemeral ask whose handler waits, or look for a deadlock."""
     owner = ask.owner
-    # As for any ask: what a branch waits for is no lasting deadlock.
+    # As for any ask: a branch may be interrupted by the others, so its wait is no lasting deadlock.
     asker = owner if ask.parent is None and isinstance(owner, Cell) else None
     try:
         begin_waiting(cell, PendingAsk(reply), ask.node.message, cell.system.ask_timeout, asker)
     except Deadlock as deadlock:
         ask.pending = None
         ask.replied(DEFECT, deadlock)
-    return ask

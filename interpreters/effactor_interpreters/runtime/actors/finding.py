@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
     from effactor_interpreters.runtime.state.system import System
 
-_FEW: Final = 20
-
+_MAX_ACTORS_FOR_HINT: Final = 20
+"""Up to so many actors, the error of a message to a missing one suggests similar paths."""
 
 _COMPARED_PATHS: Final = 50
 """How many paths are compared with an unknown one. Each takes much longer than a lookup."""
@@ -49,12 +49,11 @@ def ref_at(system: System, path: str) -> ActorRef[Any]:
 
 def known_cell(system: System, ref: ActorRef[Any]) -> ActorCell | None:
     """Find the actor that a ref names, also if it has stopped; None if there is none."""
-    bound: Any = binding_of(ref)
-    home = getattr(bound, "system", None)
+    bound = binding_of(ref)
+    home: System | None = getattr(bound, "system", None)  # only a cell has one
     # The actors of a private system are found through their refs only.
     if home is system or (home is not None and home.is_private):
-        found: ActorCell = bound
-        return found
+        return cast("ActorCell", bound)
     return cast("ActorCell | None", system.find(ref))
 
 
@@ -72,7 +71,7 @@ def receiver(system: System, ref: ActorRef[Any], *, asked: object = _NO_ASK) -> 
             raise
         if isinstance(error, ActorStopped) or is_declared(asked, error):
             raise OperationFailed(error) from None
-        # As if `on_started` had raised it: whether it is the constructor is no matter.
+        # The asker gets the same error as if `on_started` had raised it.
         raise OperationFailed(HandlerFailed(f"/{system.name}{ref.path}", asked, error)) from None
 
 
@@ -86,11 +85,11 @@ def binding_for(system: System, where: str, target: ActorRef[Any] | str) -> Bind
         ActorNotFound: If there is no actor at the path.
     """
     if isinstance(target, str):
-        return binding_of(reached(system, target))
+        return binding_of(ref_for_outside(system, target))
     if not isinstance(target, ActorRef):  # pyright: ignore[reportUnnecessaryIsInstance]
-        # A class, or an actor.
         hint = ""
-        if callable(target) or hasattr(type(target), "on_receive"):
+        is_actor_or_class = callable(target) or hasattr(type(target), "on_receive")
+        if is_actor_or_class:
             hint = "; spawn the actor first, and use the ref that spawn returns"
         raise TypeError(
             f"{where}: target must be a path or an ActorRef, got {quoted(target)}{hint}"
@@ -98,11 +97,12 @@ def binding_for(system: System, where: str, target: ActorRef[Any] | str) -> Bind
     bound = binding_of(target)
     if not isinstance(bound, Unbound):
         return bound
+    # A virtual actor is not started only to be stopped.
     cell = known_cell(system, target) if where == "stop" else receiver(system, target)
     return cell or MissingActor(system, target)
 
 
-def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
+def tell_from_timer(system: System, ref: ActorRef[Any], message: object) -> None:
     """Send a timer's message, which can neither wait for room nor learn that there is none.
 
     If the receiver does not take it, it is a dead letter.
@@ -110,14 +110,14 @@ def tell_late(system: System, ref: ActorRef[Any], message: object) -> None:
     try:
         cell = receiver(system, ref)
         if cell is None:
-            tell_nobody(system, ref, message)
+            dead_letter_for_missing(system, ref, message)
         else:
             cell.tell_nowait(message)
     except Exception as error:
         system.dead_letter(message, f"/{system.name}{ref.path}", str(error))
 
 
-def reached(system: System, path: str) -> ActorRef[Any]:
+def ref_for_outside(system: System, path: str) -> ActorRef[Any]:
     """Find a living actor as `ref_at` does, for code outside of actors.
 
     Raises:
@@ -140,7 +140,7 @@ def nearest(system: System, path: str) -> tuple[str, ...]:
     return tuple(difflib.get_close_matches(wanted, candidates, n=3, cutoff=0.5))
 
 
-def nobody(system: System, ref: ActorRef[Any], message: Any) -> ActorStopped:
+def no_actor_error(system: System, ref: ActorRef[Any], message: object) -> ActorStopped:
     """Make the error of an ask to a ref that names no living actor."""
     path = f"/{system.name}{ref.path}"
     home = getattr(binding_of(ref), "system", system)
@@ -152,49 +152,52 @@ def nobody(system: System, ref: ActorRef[Any], message: Any) -> ActorStopped:
     return missing(system, ref.path, message)
 
 
-def missing(system: System, path: str, message: Any, *, suggests: bool = True) -> ActorStopped:
+def missing(system: System, path: str, message: object, *, suggests: bool = True) -> ActorStopped:
     """Make the error of an ask to a path without an actor; it *suggests* similar paths."""
-    # Each message to a missing actor comes here, and a comparison takes 0.1 ms.
-    similar = nearest(system, path) if suggests and len(system.cells) <= _FEW else ()
-    hint = f" (did you mean {' or '.join(similar)}?)" if similar else ""
+    hint = ""
     if path.startswith(ROOT):
         hint = "; if it is a virtual actor, name its class in actors=[...]"
+    # Each message to a missing actor comes here, and a comparison takes 0.1 ms.
+    elif suggests and len(system.cells) <= _MAX_ACTORS_FOR_HINT:
+        similar = nearest(system, path)
+        if similar:
+            hint = f" (did you mean {' or '.join(similar)}?)"
     return ActorStopped(f"/{system.name}{path}", message, f"does not exist{hint}")
 
 
-def tell_nobody(system: System, ref: ActorRef[Any], message: Any) -> None:
+def dead_letter_for_missing(system: System, ref: ActorRef[Any], message: object) -> None:
     """Make a dead letter of a message to a ref that names no living actor."""
-    error = nobody(system, ref, message)
+    error = no_actor_error(system, ref, message)
     system.dead_letter(message, error.target, error.reason, NOBODY)
 
 
 @known_as("ActorRef")
 @dataclass(eq=False, repr=False, slots=True)
 class MissingActor:
-    """Has those methods of a cell that are called on the result of `binding_for`."""
+    """The binding of a ref that names no living actor, as `binding_for` returns it."""
 
     _system: System
     _ref: ActorRef[Any]
 
     async def ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
     ) -> Never:
         """Fail, because the actor does not exist."""
         waiting_time("ask", timeout)
-        raise nobody(self._system, self._ref, message)
+        raise no_actor_error(self._system, self._ref, message)
 
-    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+    async def tell(self, message: object, options: SendOptions | None = None) -> None:
         """Make a dead letter of it."""
-        tell_nobody(self._system, self._ref, message)
+        dead_letter_for_missing(self._system, self._ref, message)
         await self._system.let_others_run()
 
     def ask_stream(
-        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+        self, message: object, timeout: float | None, ahead: int, options: SendOptions | None
     ) -> ReplyStream:
         """Fail, because the actor does not exist."""
 
         def begin() -> Never:
-            raise nobody(self._system, self._ref, message)
+            raise no_actor_error(self._system, self._ref, message)
 
         return ReplyStream(begin)
 

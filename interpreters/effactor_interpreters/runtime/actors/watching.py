@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._message import Terminated
 from effactor.programs._spawn_stop_join import Unwatch, Watch
-from effactor_interpreters.runtime.actors.finding import known_cell, nobody
+from effactor_interpreters.runtime.actors.finding import known_cell, no_actor_error
 from effactor_interpreters.runtime.lifecycle.stopping import forget_watch, send_notice
 from effactor_interpreters.runtime.state.runs import actor_of
 from effactor_interpreters.runtime.state.system_messages import DeathNotice
@@ -31,7 +31,7 @@ def tell_watcher(cell: Cell, notice: DeathNotice) -> Steps[None]:
     if notice.is_wanted:
         forget_watch(notice)
         cell.put_first(notice.about)  # a message like any other from here on
-    yield from ()
+    yield from ()  # the reaction to a system message is a generator
 
 
 def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
@@ -51,12 +51,13 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
     if not cell.is_alive:
         return  # nothing reaches it any more
     notice = DeathNotice(cell, ref, watched)
-    if cell.extras.watching.setdefault(notice.key, notice) is not notice:
+    if notice.key in cell.extras.watching:
         return
+    cell.extras.watching[notice.key] = notice
     if ref != notice.key:
         cell.extras.watched_as.setdefault(ref, []).append(notice)
     if watched is None:
-        notice.reason = nobody(cell.system, ref, None).reason
+        notice.reason = no_actor_error(cell.system, ref, None).reason
         cell.system.world.deliver(cell, notice)
     elif watched.state == STOPPED:
         cell.system.world.record_found_closed(watched)
@@ -67,12 +68,15 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
 
 def unwatch(cell: Cell, ref: ActorRef[Any]) -> None:
     """Let an actor watch another no more, and drop a `Terminated` that is under way."""
-    watching, watched = cell.extras.watching, known_cell(cell.system, ref)
+    watching = cell.extras.watching
+    watched = known_cell(cell.system, ref)
     notice = watching.get(ref if watched is None else watched.ref)
     if notice is None:
         # A ref made from a path names another actor, or none, once this one has stopped.
+        notice = watching.get(ref)
         by_path = cell.extras.watched_as.get(ref)
-        notice = watching.get(ref) or (by_path[0] if by_path else None)
+        if notice is None and by_path:
+            notice = by_path[0]
     if notice is not None:
         forget_watch(notice)
 
@@ -90,5 +94,8 @@ def _unwatch(operation: Unwatch, fiber: Fiber) -> None:
     unwatch(actor_of(fiber, "free_unwatch", "cannot watch other actors"), operation.ref)
 
 
-WATCHING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {Watch: _watch, Unwatch: _unwatch}
+WATCHING: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
+    Watch: _watch,
+    Unwatch: _unwatch,
+}
 """What the operations do."""

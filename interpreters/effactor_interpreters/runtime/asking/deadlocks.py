@@ -2,12 +2,18 @@
 
 An actor in the circle must wait for nothing but that reply: an ask with a timeout
 ends by itself, and a handler that waits for a future may be woken by anyone.
+
+Each waiting actor has a `Link` to the one that it waits for. An ask that is about to wait follows
+these links from its receiver; if they lead back to its sender, it fails with `Deadlock`.
+
+Tasks and runs receive no messages, so usually nobody waits for them. But the handler of a streamed
+reply waits for its consumer to take items. For such a consumer, an `Outsider` is in the chain.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
 from weakref import WeakKeyDictionary, ref
 
 from effactor.errors import Deadlock
@@ -24,29 +30,36 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.replies import Link, Reply
     from effactor_interpreters.runtime.state.system import System
 
 
-def find_cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:
-    """Return the error of an ask that is about to wait, if its reply hangs on the sender itself."""
-    # Each link remembers where its chain ended, so that a long chain of asks is not
-    # followed anew by every actor on it. It knows as long as no ask was settled since.
-    now = target.system.settled
+Party: TypeAlias = "Cell | Outsider"
+"""Who can be in a circle of waits."""
+
+
+def find_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
+    """Return the error of an ask that is about to wait, if its reply depends on its own sender."""
+    # Each link remembers where its chain ended, so that a long chain of asks is not followed anew
+    # by every actor on it. That is valid until any ask is settled.
+    settled = target.system.settled
     cell = target
     links: list[Link] = []
     while cell is not asker:
         link = cell.link()
         if link is None:
             for passed in links:
-                passed.end = (cell, now)
+                passed.end = (cast("Cell", cell), settled)
             return None
         if len(links) > len(cell.system.cells):
             return None  # a circle that the sender is not on: it is reported to those who are
         links.append(link)
-        known = link.end
-        cell = link.target if known is None or known[1] != now else known[0]
-    return _cycle(asker, target, message)
+        cell = link.target
+        if link.end is not None:
+            end_of_chain, settled_then = link.end
+            if settled_then == settled:
+                cell = end_of_chain
+    return _describe_cycle(asker, target, message)
 
 
 def hangs_on_items(asker: Cell, target: Cell) -> bool:
@@ -62,9 +75,10 @@ def hangs_on_items(asker: Cell, target: Cell) -> bool:
     return False
 
 
-def _cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:
+def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
+    """Follow the circle link by link, and describe it; None if it is none after all."""
     waiting = [_sentence(asker, target, message)]
-    full = message is ROOM_OF
+    has_full_mailbox = message is ROOM_OF
     cell = target
     while cell is not asker:
         link = cell.link()
@@ -73,41 +87,45 @@ def _cycle(asker: Cell, target: Cell, message: Any) -> Deadlock | None:
         if not isinstance(cell, Outsider):  # which handles no messages
             cell.system.world.record_state_read(cell)
         waiting.append(_sentence(cell, link.target, link.message))
-        full = full or link.message is ROOM_OF
+        if link.message is ROOM_OF:
+            has_full_mailbox = True
         cell = link.target
-    return Deadlock(tuple(waiting), full=full)
+    return Deadlock(tuple(waiting), full=has_full_mailbox)
 
 
-def _sentence(who: Cell, whom: Cell, about: Any) -> str:
+def _sentence(who: Party, whom: Party, about: object) -> str:
     return f"{who.full_path} waits for {whom.full_path} ({subject(about)})"
 
 
-class Outsider:
-    """Stands for a task or a run that takes the items of a stream, as an actor does."""
+class _TaskLike(Protocol):
+    def done(self) -> bool: ...
 
-    def __init__(self, system: System, who: Any) -> None:
-        """Begin; *who* is the task or run."""
+
+class Outsider:
+    """Represents a task or a run that takes the items of a stream, in a chain of waits."""
+
+    def __init__(self, system: System, owner: ProgramRun | _TaskLike) -> None:
         self.system: System = system
         self.asked: Asked | None = None  # what it waits for
-        # It must not be kept: it has what it raised, and so the stream.
-        self._who = ref(who)
+        # Weak, because a task keeps its exception, whose traceback would keep the stream open.
+        self._owner = ref(owner)
 
     @property
     def full_path(self) -> str:
         """What it is called in errors: tasks have no names that are the same in each process."""
-        who = self._who()
-        return who.full_path if isinstance(who, ProgramRun) else "a task"
+        owner = self._owner()
+        return owner.full_path if isinstance(owner, ProgramRun) else "a task"
 
     @property
     def runs(self) -> bool:
         """Whether it has not ended."""
-        who = self._who()
-        if isinstance(who, ProgramRun):
-            return who.fiber.outcome is None
-        return who is not None and not who.done()
+        owner = self._owner()
+        if isinstance(owner, ProgramRun):
+            return owner.fiber.outcome is None
+        return owner is not None and not owner.done()
 
     def link(self) -> Asked | None:
-        """Return the ask without whose reply it can never go on, if that is known."""
+        """Return the ask without whose reply it can never continue, if that is known."""
         return self.asked
 
 
@@ -116,59 +134,58 @@ class Asked:
     """A `Link` of its own: the ask of a task or a run, or the only handler left of an actor."""
 
     target: Cell
-    message: Any
-    reply: Any = None
-    end: tuple[Any, int] | None = None
+    message: object
+    reply: Reply | None = None
+    end: tuple[Cell, int] | None = None
 
 
 class Outsiders(Part):
     """The tasks and runs that take the items of streamed replies in one system."""
 
     def __init__(self) -> None:
-        self.by_owner: WeakKeyDictionary[Any, Outsider] = WeakKeyDictionary()
+        self.by_owner: WeakKeyDictionary[object, Outsider] = WeakKeyDictionary()
 
 
-def fail(reply: Any, deadlock: Deadlock) -> None:
-    """Let an ask end whose reply will never come."""
-    fiber = reply.fiber if isinstance(reply, FiberWait) else None
-    if fiber is not None:
+def fail_with_deadlock(reply: Reply, deadlock: Deadlock) -> None:
+    """End an ask whose reply will never come. For a program that is a defect."""
+    if isinstance(reply, FiberWait) and reply.fiber is not None:
+        fiber = reply.fiber
         reply.cancel_wait()
         fiber.resume_died(deadlock)
     elif not reply.done():
         reply.set_exception(deadlock)
 
 
-def fail_soon(who: Any, cell: Cell, reply: Any, message: Any) -> None:
+def fail_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:
     """Fail an ask soon, if its reply then still waits for its sender to take items of a stream.
 
-    A task that was just made may take them in its place. The sender is an actor or an `Outsider`.
+    A task that was just made may take them in its place.
     """
 
-    def look_again() -> None:
-        if reply.done() or getattr(who, "guarded", False):
+    def check_again() -> None:
+        if reply.done() or (not isinstance(asker, Outsider) and asker.guarded):
             return
-        deadlock = find_cycle(who, cell, message)
+        deadlock = find_cycle(asker, cell, message)
         if deadlock is not None:
-            fail(reply, deadlock)
+            fail_with_deadlock(reply, deadlock)
 
-    cell.system.loop.call_soon(look_again)
+    cell.system.loop.call_soon(check_again)
 
 
-def outsider(system: System, who: Any = None) -> Outsider | None:
-    """Return what stands for a task or a run, or for the task that runs, if there is one."""
-    if who is None:
-        who = current_tasks.get(system.loop)
-        if who is None:
-            return None
+def outsider(system: System, run: ProgramRun | None = None) -> Outsider | None:
+    """Return the `Outsider` of a run, or else of the current task, if there is one."""
+    owner = current_tasks.get(system.loop) if run is None else run
+    if owner is None:
+        return None
     outsiders = system.parts.find(Outsiders) or system.parts.attach(Outsiders())
-    found = outsiders.by_owner.get(who)
-    if found is None:
-        found = Outsider(system, who)
-        outsiders.by_owner[who] = found
-    return found
+    consumer = outsiders.by_owner.get(owner)
+    if consumer is None:
+        consumer = Outsider(system, owner)
+        outsiders.by_owner[owner] = consumer
+    return consumer
 
 
-def outsider_waits(cell: Cell, reply: Any, message: Any) -> None:
+def outsider_waits(cell: Cell, reply: Reply, message: object) -> None:
     """Check whether an ask by a task or a run can ever end; if not, let it fail soon.
 
     It cannot if the actor waits, perhaps through others, for the sender to take an item.
@@ -182,19 +199,20 @@ def outsider_waits(cell: Cell, reply: Any, message: Any) -> None:
         # As for actors: what a branch waits for is no lasting deadlock.
         if fiber is None or fiber.parent is not None or fiber.deadline is not None:
             return
-        who = fiber.owner
+        owner = fiber.owner
     else:
-        who = current_tasks.get(system.loop)
-    taker: Any = None if who is None else outsiders.by_owner.get(who)
-    if taker is None:
+        owner = current_tasks.get(system.loop)
+    consumer = None if owner is None else outsiders.by_owner.get(owner)
+    if consumer is None:
         return
-    if find_cycle(taker, cell, message) is not None:
-        fail_soon(taker, cell, reply, message)
-    asked = taker.asked = Asked(cell, message, reply)
+    if find_cycle(consumer, cell, message) is not None:
+        fail_soon(consumer, cell, reply, message)
+    asked = Asked(cell, message, reply)
+    consumer.asked = asked
 
-    def settled(_reply: object = None) -> None:
+    def forget_ask() -> None:
         system.settled += 1
-        if taker.asked is asked:
-            taker.asked = None
+        if consumer.asked is asked:
+            consumer.asked = None
 
-    when_settled(reply, settled)
+    when_settled(reply, forget_ask)

@@ -1,4 +1,8 @@
-"""`tell_threadsafe` and `ask_threadsafe`: send from other threads and other event loops."""
+"""`tell_threadsafe` and `ask_threadsafe`: send from other threads and other event loops.
+
+Each message is a callback that the system's loop is asked to call. A loop that closes drops its
+callbacks without a word, so these objects notice in `__del__` that they were never finished.
+"""
 
 from __future__ import annotations
 
@@ -15,48 +19,53 @@ from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.runtime.state.cell import Cell
 
 _LOOP_CLOSED: Final = "cannot be reached: the event loop of its system is closed"
 
 
-def tell_from_thread(cell: Cell, message: Any, options: SendOptions | None = None) -> None:
+def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = None) -> None:
     """Tell a message on any thread; it is on its way when the loop has its next turn.
 
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
-    _on_its_loop(cell, "tell_threadsafe", message, _Telling(cell, message, options))
+    _on_its_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
 
 
 def ask_from_thread(
-    cell: Cell, message: Any, timeout: float | None, options: SendOptions | None = None
+    cell: Cell, message: object, timeout: float | None, options: SendOptions | None = None
 ) -> Future[Any]:
-    """Ask on another thread; the future is one for threads, whose `cancel` gives up.
+    """Ask on another thread; the `cancel` of the returned future cancels the ask.
 
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
     if asyncio._get_running_loop() is cell.system.loop:  # noqa: SLF001 - None is no error here
-        _on_its_loop(cell, "ask_threadsafe", message, lambda: None)  # a simulation may refuse
+        # A simulation refuses threads altogether, and its error comes first.
+        _on_its_loop(cell, "ask_threadsafe", message, lambda: None)
         raise RuntimeError(
             f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
             "would block its reply; write await ref.ask(...)"
         )
-    ask_seconds(cell.system, timeout, "ask_threadsafe")  # what makes no sense is refused here
-    asking = _Asking(cell, message, timeout, options)
-    asking.promised.add_done_callback(partial(_withdraw, cell, weakref.ref(asking)))
+    ask_seconds(cell.system, timeout, "ask_threadsafe")  # raises in the caller's thread
+    asking = _AskFromThread(cell, message, timeout, options)
+    asking.future_for_thread.add_done_callback(
+        partial(_forward_cancellation, cell, weakref.ref(asking))
+    )
     _on_its_loop(cell, "ask_threadsafe", message, asking)
-    return asking.promised
+    return asking.future_for_thread
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class _Telling:
+class _TellFromThread:
     """A tell on its way to the loop's thread."""
 
     _cell: Cell
-    _message: Any
+    _message: object
     _options: SendOptions | None
     _begun: bool = False
 
@@ -77,74 +86,80 @@ class _Telling:
             cell.system.dead_letter(self._message, cell.full_path, _LOOP_CLOSED, _LOOP_CLOSED)
 
 
-@dataclass(
-    eq=False,
-    repr=False,
-)
-class _Asking:
+@dataclass(eq=False, repr=False)
+class _AskFromThread:
     """An ask of another thread; the loop, and then the reply, keep it alive."""
 
     _cell: Cell
-    _message: Any
+    _message: object
     _timeout: float | None
     _options: SendOptions | None
-    promised: Future[Any] = field(default_factory=Future[Any])
-    # Weak, as what `promised` has of this: a thread that waits must keep neither alive.
-    reply: weakref.ref[Any] | None = None
+    future_for_thread: Future[Any] = field(default_factory=Future[Any])
+    # Weak, like the reference from `future_for_thread` to this object. Otherwise a thread that
+    # waits would keep both alive, and `__del__` would never end its wait.
+    reply: weakref.ref[asyncio.Future[object]] | None = None
 
     def __call__(self) -> None:
         """Ask, on the loop's thread."""
-        if self.promised.cancelled():
-            self.promised.set_running_or_notify_cancel()  # for those who wait for several
+        if self.future_for_thread.cancelled():
+            self.future_for_thread.set_running_or_notify_cancel()  # wakes `futures.wait`
             return
         try:
             future = ask_nowait(self._cell, self._message, self._timeout, self._options)
         except Exception as error:
-            # Otherwise, the caller on the other thread would wait for ever.
+            # Otherwise, the caller on the other thread would wait forever.
             self._fail(error)
             return
         self.reply = weakref.ref(future)
         future.add_done_callback(self._replied)
-        if self.promised.cancelled():
-            future.cancel()  # meanwhile
+        if self.future_for_thread.cancelled():
+            future.cancel()  # the thread has canceled it since the check above
 
-    def _replied(self, reply: Any) -> None:
+    def _replied(self, reply: asyncio.Future[object]) -> None:
         if reply.cancelled():
-            self._fail(self._over())
-        elif (error := reply.exception()) is not None:
+            self._fail(self._loop_closed_error())
+            return
+        error = reply.exception()
+        if error is not None:
             self._fail(error)
-        elif self.promised.set_running_or_notify_cancel():
-            self.promised.set_result(reply.result())
+        elif self.future_for_thread.set_running_or_notify_cancel():
+            self.future_for_thread.set_result(reply.result())
 
     def _fail(self, error: BaseException) -> None:
-        if self.promised.set_running_or_notify_cancel():
-            self.promised.set_exception(error)
+        if self.future_for_thread.set_running_or_notify_cancel():
+            self.future_for_thread.set_exception(error)
 
-    def _over(self) -> ActorStopped:
+    def _loop_closed_error(self) -> ActorStopped:
         delivered = self.reply is not None
         path = self._cell.full_path
         return ActorStopped(path, self._message, _LOOP_CLOSED, delivered=delivered)
 
     def __del__(self) -> None:
         """Notice that the loop has closed, and there will be no reply."""
-        if not self.promised.done():
-            self._fail(self._over())
+        if not self.future_for_thread.done():
+            self._fail(self._loop_closed_error())
 
 
-def _withdraw(cell: Cell, asking: weakref.ref[_Asking], promised: Future[Any]) -> None:
+def _forward_cancellation(
+    cell: Cell, asking: weakref.ref[_AskFromThread], future_for_thread: Future[Any]
+) -> None:
     """Cancel an ask when the sender has cancelled its future, on any thread."""
-    if not promised.cancelled():
+    if not future_for_thread.cancelled():
         return
 
     def cancel() -> None:
-        if (alive := asking()) and alive.reply and (future := alive.reply()):
-            future.cancel()
+        ask = asking()
+        if ask is None or ask.reply is None:
+            return  # it has ended; or it has yet to begin, and then notices the cancellation itself
+        reply = ask.reply()
+        if reply is not None:
+            reply.cancel()
 
-    with suppress(RuntimeError, ActorStopped):  # without a loop there is nothing to give up
+    with suppress(RuntimeError, ActorStopped):  # without a loop there is nothing to cancel
         cell.system.world.from_thread("ask_threadsafe", cancel)
 
 
-def _on_its_loop(cell: Cell, what: str, message: Any, function: Any) -> None:
+def _on_its_loop(cell: Cell, what: str, message: object, function: Callable[[], None]) -> None:
     try:
         cell.system.world.from_thread(what, function)
     except RuntimeError as error:

@@ -14,8 +14,8 @@ from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
 from effactor.streams._stream import unacknowledged
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
-from effactor_interpreters.runtime.asking.deadlocks import outsider
-from effactor_interpreters.runtime.asking.streamed_reply import Stream
+from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
+from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import (
@@ -60,18 +60,19 @@ class Pulled(Iterated[T]):
     @override
     async def __anext__(self) -> T:
         """Acknowledge the items before, and wait for the next one."""
-        self.taken()()
+        acknowledge = self.taken()
+        acknowledge()
         while True:
-            found = self.pull()
-            if isinstance(found, Future):
-                found = await found
-            if found is None:
+            items = self.pull()
+            if isinstance(items, Future):
+                items = await items
+            if items is None:
                 raise StopAsyncIteration
-            for item in found:
-                return item
+            for item in items:
+                return item  # the others stay in the source, for the next `pull`
 
 
-def on_its_thread(system: System, function: Callable[..., object], *args: Any) -> None:
+def on_its_thread(system: System, function: Callable[..., object], *args: object) -> None:
     """Call a function on the system's thread, now or soon: garbage is collected on any thread."""
     if get_ident() == system.thread:
         function(*args)
@@ -85,15 +86,16 @@ class ReplyStream(Iterated[Any]):
     Leaving the loop stops the handler at once.
     """
 
-    def __init__(self, open_: Callable[[], Stream]) -> None:
+    def __init__(self, open_: Callable[[], StreamedReply]) -> None:
         super().__init__()
         self._open = open_
-        self._stream: Stream | None = None
+        self._stream: StreamedReply | None = None
 
-    def send(self) -> Stream:
+    def send(self) -> StreamedReply:
         """Send the message. Without this call, the request for the first item does so."""
-        # Kept before it is sent: its handler may begin at once, and have it closed.
-        stream = self._stream = self._open()
+        stream = self._open()
+        # Stored before it is sent: the handler may begin at once, and cause a call of `close`.
+        self._stream = stream
         try:
             stream.send()
         except BaseException:
@@ -108,7 +110,8 @@ class ReplyStream(Iterated[Any]):
         Raises:
             AskFailed: Or what the handler raised, after the items that came before.
         """
-        stream, taker = self._stream, None
+        stream = self._stream
+        consumer: Party | None = None
         if stream is not None and stream.items:
             task = current_tasks.get(stream.cell.system.loop)
             if task is not None and task is stream.latest_task():
@@ -118,17 +121,17 @@ class ReplyStream(Iterated[Any]):
                 stream = self.send()
             system = stream.cell.system
             asker = Asker(system)
-            taker = asker.cell or outsider(system)
-            stream.taken_by(taker, current_tasks.get(system.loop))
+            consumer = asker.cell or outsider(system)
+            stream.taken_by(consumer, current_tasks.get(system.loop))
             while not stream.items and not stream.is_over:
                 check_here(system, "ask_stream")
-                await outcome(next_item(stream, asker))  # others may be faster to take the item
+                await outcome(wait_for_item(stream, asker))  # others may be faster to take the item
             if stream.items:
                 return stream.take()
             stream.end()
         except CancelledError:
             if stream is not None:
-                stream.interrupted(taker)
+                stream.interrupted(consumer)
             raise
         finally:
             # A stored exception keeps this frame alive, but it must not keep the stream open.
@@ -136,7 +139,7 @@ class ReplyStream(Iterated[Any]):
         error = stream.error
         if error is None:
             raise StopAsyncIteration
-        if isinstance(error, StopAsyncIteration):  # would be taken for a good end
+        if isinstance(error, StopAsyncIteration):  # the loop would take it for the normal end
             raise RuntimeError(  # noqa: TRY004 - no type is wrong
                 f"{stream.cell.full_path} raised StopAsyncIteration"
             ) from error
@@ -189,20 +192,20 @@ class ReplyStream(Iterated[Any]):
 class _ItemWait(Wait):
     """What a handler waits for until the next item is there."""
 
-    def __init__(self, stream: Stream, target: Cell, message: Any) -> None:
+    def __init__(self, stream: StreamedReply, target: Cell, message: object) -> None:
         super().__init__(target, message)
         self._stream = stream
 
     @override
     def link(self) -> Link | None:
-        """Return the ask without whose reply the waiter can never go on, if there is one."""
+        """Return the ask without whose reply the waiter can never continue, if there is one."""
         return None if self._stream.is_coming else super().link()
 
 
-def next_item(
-    stream: Stream, asker: Asker, for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait
+def wait_for_item(
+    stream: StreamedReply, asker: Asker, for_program: Callable[[Fiber, Cell, Any], Any] = FiberWait
 ) -> Any:
-    """Wait until there is an item, or none any more.
+    """Begin to wait until there is an item, or the stream has ended.
 
     Returns:
         A reply that is settled then; for a program it is what *for_program* makes.
@@ -210,11 +213,14 @@ def next_item(
     Raises:
         Deadlock: If the handler waits for the consumer of its items.
     """
-    cell, message = stream.cell, stream.envelope.message
+    cell = stream.cell
+    message = stream.envelope.message
     timeout = asker.within(stream.timeout)
-    if timeout is None and not stream.is_coming and (deadlock := asker.deadlock(cell, message)):
-        stream.close(deadlock)
-        raise deadlock
+    if timeout is None and not stream.is_coming:
+        deadlock = asker.deadlock(cell, message)
+        if deadlock is not None:
+            stream.close(deadlock)
+            raise deadlock
     reply = new_reply(cell, message, asker.fiber, for_program, partial(_ItemWait, stream))
 
     if timeout is not None:
@@ -224,14 +230,15 @@ def next_item(
                 stream.timed_out(timeout)  # which settles the reply
 
         what = f"timeout of {subject(message)} to {cell.ref.path}"
-        when_settled(reply, cell.system.world.call_later(timeout, expired, what).cancel)
+        timer = cell.system.world.call_later(timeout, expired, what)
+        when_settled(reply, timer.cancel)
     stream.when_ready(reply)
     return reply
 
 
 def ask_stream(
     cell: Cell,
-    message: Any,
+    message: object,
     timeout: float | None,
     ahead: int,
     options: SendOptions | None,
@@ -244,7 +251,7 @@ def ask_stream(
     wanted, and not the result alone.
     """
 
-    def open_() -> Stream:
+    def open_() -> StreamedReply:
         stream = stream_to(cell, message, timeout, ahead, options)
         stream.follows = follows
         return stream
@@ -253,12 +260,12 @@ def ask_stream(
 
 
 def stream_to(
-    cell: Cell, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
-) -> Stream:
+    cell: Cell, message: object, timeout: float | None, ahead: int, options: SendOptions | None
+) -> StreamedReply:
     """Make a stream for the current actor or task; its message is not sent yet."""
     system = cell.system
     check_here(system, "ask_stream")
     asker = system.actor_or_run()
     seconds = ask_seconds(system, timeout, "ask_stream")
     envelope = MessageEnvelope(cell, message, "ask", asker, options, limit_of(asker))
-    return Stream(envelope, seconds, ahead)
+    return StreamedReply(envelope, seconds, ahead)

@@ -1,185 +1,30 @@
-"""Where streams take their items from, and how code outside of programs reads a stream."""
+"""How a stream takes the items of an iterable, or of an async iterable.
+
+Both classes are `Opened` sources, as `Channel` and the messages of a topic are.
+"""
 
 from __future__ import annotations
 
-from asyncio import CancelledError, Future, get_running_loop, wait
-from collections import deque
+from asyncio import CancelledError, Future, wait
 from collections.abc import AsyncIterable, Iterator
 from contextvars import copy_context
 from itertools import chain, islice
 from types import coroutine
-from typing import TYPE_CHECKING, Any, Literal, final, get_args
+from typing import TYPE_CHECKING, Any, final
 
-from typing_extensions import TypeVar, override
-
-from effactor._arguments import check_choice, check_type, count
-from effactor.errors import ChannelClosed, ChannelFull
 from effactor.streams._stream import AT_ONCE, unacknowledged
-from effactor_interpreters.runtime.asking.reply_consumers import Pulled
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import as_task
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop, Task
-    from collections.abc import Awaitable, Generator, Iterable
+    from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
 
     from effactor_interpreters.runtime.state.system import System
 
 
-A = TypeVar("A")
-
-Overflow = Literal["block", "reject", "drop_newest", "drop_oldest"]
-
-
 @final
-class Channel(Pulled[A]):
-    """A bounded buffer of items for one consumer: `stream_of(channel)`, or `async for`.
-
-    When the consumer ends, the channel is closed. All calls must be on the thread of one event
-    loop.
-
-    Attributes:
-        dropped: Number of items that were dropped, or that still waited when the consumer ended.
-    """
-
-    def __init__(self, capacity: int, overflow: Overflow = "block") -> None:
-        """Create an empty channel.
-
-        Args:
-            capacity: Number of items that can wait, at least 1.
-            overflow: The rule for an item that finds the channel full. `"block"`: `offer` waits for
-                room. `"reject"`: `offer` raises `ChannelFull`. `"drop_newest"`: the new item is
-                dropped. `"drop_oldest"`: the oldest item is dropped.
-
-        Raises:
-            ValueError: If *capacity* is below 1, or *overflow* is unknown.
-        """
-        super().__init__()
-        self._is_closed = False
-        self._loop: AbstractEventLoop | None = None
-        self._capacity: int = count("Channel", "capacity", capacity)
-        check_choice("Channel", "overflow", overflow, get_args(Overflow))
-        self._overflow: Overflow = overflow
-        self._items: deque[A] = deque()
-        self._error: BaseException | None = None
-        self._taker: Future[Iterator[A]] | None = None  # what the stream waits for
-        self._offering: deque[Future[None]] = deque()  # what those wait for who have no room
-        self.dropped: int = 0
-
-    # ------------------------------------------------------------ offering
-
-    async def offer(self, item: A) -> None:
-        """Add an item. If the channel is full and `overflow="block"`, wait for room.
-
-        Raises:
-            ChannelClosed: If the channel is closed, or is closed while the call waits.
-            ChannelFull: If the channel is full, and `overflow="reject"`.
-        """
-        while self._overflow == "block" and self._is_full and not self._is_closed:
-            room = self._future()
-            self._offering.append(room)
-            try:
-                await room
-            except CancelledError:
-                if not room.cancelled():
-                    self._has_room()  # it was this one's turn
-                raise
-        self.offer_nowait(item)
-
-    def offer_nowait(self, item: A) -> None:
-        """Add an item without waiting.
-
-        Raises:
-            ChannelClosed: If the channel is closed.
-            ChannelFull: If the channel is full, and `overflow` is `"block"` or `"reject"`.
-        """
-        if self._is_closed:
-            raise ChannelClosed(item)
-        if self._is_full:
-            if self._overflow in {"block", "reject"}:
-                raise ChannelFull(item, self._capacity)
-            self.dropped += 1
-            if self._overflow == "drop_newest":
-                return
-            self._items.popleft()
-        self._items.append(item)
-        self._wake()
-
-    def close(self) -> None:
-        """Close the channel. The consumer still receives the waiting items, and then ends."""
-        self._is_closed = True
-        self._wake()
-        while self._offering:
-            self._has_room()
-
-    def fail(self, error: BaseException) -> None:
-        """Close the channel with an error, which the consumer receives after the waiting items."""
-        check_type("fail", "error", error, BaseException, "an exception")
-        if not self._is_closed:
-            self._error = error
-            self.close()
-
-    @property
-    def _is_full(self) -> bool:
-        return len(self._items) >= self._capacity
-
-    def _future(self) -> Future[Any]:
-        self._loop = get_running_loop()
-        return self._loop.create_future()
-
-    def _has_room(self) -> None:
-        """Let the next one go on who waits for room."""
-        while self._offering:
-            room = self._offering.popleft()
-            if not room.done():
-                room.set_result(None)
-                return
-
-    # ------------------------------------------------------------ taking
-
-    @override
-    def pull(self) -> Iterator[A] | Future[Iterator[A]] | None:
-        """Return the items that are there, or wait for some; None at the end."""
-        if self._items:
-            return self._there()
-        if self._error is not None:
-            raise self._error
-        if self._is_closed:
-            return None
-        if self._taker is not None and not self._taker.done():
-            raise RuntimeError(
-                "a Channel must have only one consumer, but another stream or loop already waits "
-                "for its items; create a Channel for each consumer"
-            )
-        self._taker = self._future()
-        return self._taker
-
-    def _there(self) -> Iterator[A]:
-        while self._items:
-            item = self._items.popleft()
-            self._has_room()
-            yield item
-
-    def _wake(self) -> None:
-        if self._taker is not None and not self._taker.done():
-            self._taker.set_result(self._there())
-
-    @override
-    def leave(self) -> None:
-        """Close the channel, and drop the waiting items."""
-        self.dropped += len(self._items)
-        self._items.clear()
-        self.close()
-
-    @override
-    def _forgotten(self) -> None:
-        loop = self._loop
-        if not self._is_closed and loop is not None and not loop.is_closed():
-            loop.call_soon_threadsafe(self.leave)
-
-
-@final
-class Iteration:
+class IterableSource:
     """Takes the items of an iterable."""
 
     def __init__(self, loop: AbstractEventLoop, items: Iterable[Any]) -> None:
@@ -188,142 +33,174 @@ class Iteration:
         self._has_begun = False
 
     def pull(self) -> Iterator[Any] | Future[Any] | None:
-        """Return some items; let others have a turn between two times."""
-        for item in self._items:
-            found = chain((item,), islice(self._items, AT_ONCE - 1))
+        """Return some items; the event loop gets a turn between two calls."""
+        for first in self._items:  # runs once, unless there are no more items
+            items = chain((first,), islice(self._items, AT_ONCE - 1))
             if not self._has_begun:
                 self._has_begun = True
-                return found
+                return items
             future = self._loop.create_future()
-            self._loop.call_soon(settle, future, found)
+            self._loop.call_soon(settle, future, items)
             return future
         return None
 
     def leave(self) -> None:
         """Do nothing: the owner of the iterable may continue with it."""
 
-    taken: Any = staticmethod(unacknowledged)
+    def taken(self) -> Callable[[], object]:
+        """Return a function that does nothing: these items need no acknowledgment."""
+        return unacknowledged()
 
 
 @final
-class Reader:
+class AsyncIterableSource:
     """Takes the items of an async iterable, in a task of its own.
 
-    One task, because what an async generator has open, such as a timeout, belongs to the task that
-    opened it. Where the current task can be set, items that are there without a wait are taken as
-    that task, but without a turn of the loop.
+    It is always the same task, because what an async generator has open, such as a timeout,
+    belongs to the task that opened it.
+
+    To switch to that task for each item would cost turns of the loop. So where the current task can
+    be set, the consumer steps the iterator itself, as that task. If such a step has to wait, the
+    real task takes over the unfinished step.
     """
 
     def __init__(self, system: System, items: AsyncIterable[Any], ahead: int) -> None:
         self._loop: AbstractEventLoop = system.loop
         self._items = items
-        self._ahead = ahead
-        self._is_quick = system.native and system.world.instant and not ahead
+        self._ahead = ahead  # how many items may be read before they are asked for
+        self._may_step_inline = system.native and system.world.instant and not ahead
         self._context = copy_context()
-        self._iterator: Any = None
-        self._begun: Awaitable[Any] | None = None  # the next item, if it has to be waited for
-        self._read: list[Any] = []  # that were not asked for yet
+        self._iterator: AsyncIterator[object] | None = None
+        self._unfinished_step: Awaitable[object] | None = None  # for the task to finish
+        self._read_ahead: list[object] = []
         self._task: Task[None] | None = None
-        self._asked: Future[Any] | None = None  # what the stream waits for
-        self._room: Future[None] | None = None  # what the task waits for
+        self._consumer_wait: Future[Any] | None = None
+        self._task_wait: Future[None] | None = None  # until the next item is wanted
 
     def pull(self) -> Iterator[Any] | Future[Any] | None:
         """Return the items that were read ahead, or wait for the next one."""
-        if self._read:
-            found, self._read = self._read, []
-            return self._given(found)
+        if self._read_ahead:
+            items = self._read_ahead
+            self._read_ahead = []
+            return self._followed_by_available(items)
         task = self._task
         if task is not None and task.done():
             return task.result()  # which raises what the iterable has raised
-        self._asked = self._loop.create_future()
+        self._consumer_wait = self._loop.create_future()
         if task is None:
-            name, context = "source of a stream", self._context
-            task = self._task = self._loop.create_task(self._iterate(), name=name, context=context)
-            task.add_done_callback(self._ended)
+            name = "source of a stream"
+            self._task = self._loop.create_task(self._iterate(), name=name, context=self._context)
+            self._task.add_done_callback(self._ended)
         else:
-            settle(self._room)
-        return self._asked
+            settle(self._task_wait)
+        return self._consumer_wait
 
     async def _iterate(self) -> None:
-        iterator: Any = aiter(self._items)
+        iterator = aiter(self._items)
         self._iterator = iterator
         try:
             while True:
-                begun, self._begun = self._begun, None
+                step = self._unfinished_step
+                self._unfinished_step = None
                 try:
-                    item = await (anext(iterator) if begun is None else begun)
+                    item = await (anext(iterator) if step is None else step)
                 except StopAsyncIteration:
                     return
-                if self._asked is None:
-                    self._read.append(item)
+                consumer_wait = self._take_consumer_wait()
+                if consumer_wait is None:
+                    self._read_ahead.append(item)
                 else:
-                    asked, self._asked = self._asked, None
-                    settle(asked, self._given([item]))
-                while not (self._asked or self._begun) and len(self._read) >= self._ahead:
-                    await self._has_room()
+                    settle(consumer_wait, self._followed_by_available([item]))
+                while not self._is_item_wanted():
+                    await self._wait_until_wanted()
         finally:
-            # Of an agent's run, for one, not the loop over it but the run itself is closed.
+            # Some iterables, such as the run of an agent, have the `aclose` and not their iterator.
             leave = getattr(iterator, "aclose", None) or getattr(self._items, "aclose", None)
             if leave is not None:
                 await leave()
 
-    async def _has_room(self) -> None:
-        """Wait until the next item is wanted."""
-        self._room = self._loop.create_future()
+    def _take_consumer_wait(self) -> Future[Any] | None:
+        consumer_wait = self._consumer_wait
+        self._consumer_wait = None
+        return consumer_wait
+
+    def _is_item_wanted(self) -> bool:
+        if self._consumer_wait is not None or self._unfinished_step is not None:
+            return True
+        return len(self._read_ahead) < self._ahead
+
+    async def _wait_until_wanted(self) -> None:
+        self._task_wait = self._loop.create_future()
         try:
-            await self._room
+            await self._task_wait
         except CancelledError:
-            if self._begun is None or self._task is None:
+            if self._unfinished_step is None or self._task is None:
                 raise
-            self._task.cancel()  # again, because it is the iterable that waits
+            # The iterable is in the middle of a step, and must get the cancellation there.
+            self._task.cancel()
 
-    def _given(self, items: list[Any]) -> Iterator[Any]:
+    def _followed_by_available(self, items: list[object]) -> Iterator[Any]:
         """Return items, and those after them that are there when they are asked for."""
-        return chain(items, self._there()) if self._is_quick else iter(items)
+        return chain(items, self._step_inline()) if self._may_step_inline else iter(items)
 
-    def _there(self) -> Iterator[Any]:
+    def _step_inline(self) -> Iterator[object]:
+        """Step the iterator on the consumer's stack, until a step has to wait or fails."""
         for _ in range(AT_ONCE):
-            room = self._room
-            if room is None or room.done():
-                return
+            task_wait = self._task_wait
+            if task_wait is None or task_wait.done():
+                return  # the task is using the iterator
             item = None
             try:
-                self._begun = as_task(self._task, self._loop, self._begin, self._iterator)
-            except StopIteration as found:
-                item = found.value
+                self._unfinished_step = as_task(
+                    self._task, self._loop, self._begin_step, self._iterator
+                )
+            except StopIteration as finished:
+                item = finished.value
             except (Exception, CancelledError) as error:
-                self._begun = failed = self._loop.create_future()
+                # The task raises it, as if it had made the step itself.
+                failed = self._loop.create_future()
+                self._unfinished_step = failed
                 failed.set_exception(error)
                 failed.exception()  # marks the exception as retrieved
-            if self._begun is not None:
-                room.set_result(None)
+            if self._unfinished_step is not None:
+                task_wait.set_result(None)
                 return
             yield item
 
-    def _begin(self, iterator: Any) -> Awaitable[Any]:
-        """Take the first step to the next item; StopIteration has the item if that was all."""
-        coming = anext(iterator).__await__()
-        return _rest(coming, self._context.run(next, coming))
+    def _begin_step(self, iterator: AsyncIterator[object] | None) -> Awaitable[object]:
+        """Begin a step, and return the rest of it.
+
+        Raises:
+            StopIteration: With the item, if the step has ended without a wait.
+        """
+        assert iterator is not None  # the task has made it before its first wait
+        step = anext(iterator).__await__()
+        waits_for = self._context.run(next, step)
+        return _continue_step(step, waits_for)
 
     def _ended(self, task: Task[None]) -> None:
-        asked, self._asked = self._asked, None
-        if asked is None or asked.done():
+        consumer_wait = self._take_consumer_wait()
+        if consumer_wait is None or consumer_wait.done():
             return
         if task.cancelled():
-            asked.cancel()
-        elif (error := task.exception()) is not None:
-            asked.set_exception(error)
+            consumer_wait.cancel()
+            return
+        error = task.exception()
+        if error is None:
+            consumer_wait.set_result(None)
         else:
-            asked.set_result(None)
+            consumer_wait.set_exception(error)
 
     async def leave(self) -> None:
-        """Leave the loop over the iterable, and wait until its finalisers have run."""
-        await cancelled(self._task)
+        """Leave the loop over the iterable, and wait until its finalizers have run."""
+        await cancel_and_wait(self._task)
 
-    taken: Any = staticmethod(unacknowledged)
+    def taken(self) -> Callable[[], object]:
+        """Return a function that does nothing: these items need no acknowledgment."""
+        return unacknowledged()
 
 
-async def cancelled(task: Task[None] | None) -> None:
+async def cancel_and_wait(task: Task[None] | None) -> None:
     """Cancel a task, if there is one, and wait for its end."""
     if task is not None and not task.done():
         task.cancel()
@@ -331,15 +208,15 @@ async def cancelled(task: Task[None] | None) -> None:
 
 
 @coroutine
-def _rest(coming: Generator[Any, None, Any], waits_for: Any) -> Generator[Any, None, Any]:
+def _continue_step(step: Generator[Any, None, Any], waits_for: object) -> Generator[Any, None, Any]:
     """Continue a coroutine that already waits."""
     try:
         while True:
             try:
                 yield waits_for
             except BaseException as error:
-                waits_for = coming.throw(error)
+                waits_for = step.throw(error)
             else:
-                waits_for = next(coming)
-    except StopIteration as found:
-        return found.value
+                waits_for = next(step)
+    except StopIteration as finished:
+        return finished.value

@@ -1,4 +1,4 @@
-"""`Stream`: the state of one streamed reply, and the handler's end of it.
+"""`StreamedReply`: the state of one streamed reply, and the handler's end of it.
 
 The handler may be a limited number of items ahead, its credits; then it waits until one is taken.
 So nothing is buffered without a bound. A stream is also the reply object of its ask: the handler's
@@ -11,7 +11,7 @@ from asyncio import CancelledError
 from collections import deque
 from functools import partial
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from weakref import ref
 
 from typing_extensions import override
@@ -20,31 +20,50 @@ from effactor.actors._message import is_declared
 from effactor.errors import AskCancelled, AskTimeout, Deadlock
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.asking.ask import run_inline
-from effactor_interpreters.runtime.asking.deadlocks import Outsider, fail, find_cycle
+from effactor_interpreters.runtime.asking.deadlocks import (
+    Outsider,
+    Party,
+    fail_with_deadlock,
+    find_cycle,
+)
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
+from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
 from effactor_interpreters.runtime.state.system import MAX_DEPTH
 from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
-from effactor_interpreters.runtime.turns.turn import QUEUED, STOPPED
+from effactor_interpreters.runtime.turns.turn import IDLE, QUEUED, STOPPED
 
 if TYPE_CHECKING:
     import asyncio
-    from collections.abc import Callable
+    from collections.abc import AsyncGenerator, Callable, Coroutine
 
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.replies import Link
+    from effactor_interpreters.runtime.state.replies import Link, Reply
 
 
-END: Final[Any] = Marker("END")
+END: Final = Marker("END")
 """What a handler replies after the last of its items."""
 
 
-async def produce(stream: Stream, generator: Any) -> Any:
+class ItemOutlet(Protocol):
+    """Where a handler's items go: a `StreamedReply`, or its proxy on a host."""
+
+    generates: bool
+    closed: bool
+    credits: int
+
+    def push(self, item: object) -> None:
+        """Send an item, even if there is no room."""
+
+    async def room(self) -> None:
+        """Wait until another item may be sent."""
+
+
+async def produce(stream: ItemOutlet, generator: AsyncGenerator[object, None]) -> object:
     """Send the items of a handler that is an async generator; return `END`.
 
     Raises:
-        Deadlock: See `room`.
+        Deadlock: See `StreamedReply.room`.
     """
     stream.generates = True
     try:
@@ -60,39 +79,16 @@ async def produce(stream: Stream, generator: Any) -> Any:
         await generator.aclose()
 
 
-async def room(stream: Stream) -> None:
-    """Wait until another item may be sent, or the stream has been left.
+class _RoomForItemWait(Wait):
+    """What a handler without credits waits for: that the consumer takes an item."""
 
-    Raises:
-        Deadlock: If the consumer of the items waits for the actor that sends them.
-    """
-    system = stream.cell.system
-    while stream.credits <= 0 and not stream.closed:
-        sender = system.current_cell()
-        turn: Any
-        if sender is None:  # a task that the handler has made
-            turn = system.loop.create_future()
+    def __init__(self, stream: StreamedReply, sender: Cell) -> None:
+        consumer = stream.consumer
+        if consumer is None:
+            super().__init__(None, f"the consumer of the items of {stream.cell.full_path}")
         else:
-            turn = _Taking(stream, sender)
-            if turn.deadlock() is not None:
-                # Perhaps a task was just made that takes the next one.
-                system.loop.call_soon(turn.look_again)
-        stream.producers.append(turn)
-        try:
-            await outcome(turn)
-        finally:
-            # It may have nothing more to send: then the next sender may use the room that is left.
-            if stream.producers and not system.loop.is_closed():
-                system.loop.call_soon(stream.offer_room)
-
-
-class _Taking(Wait):
-    """What a handler waits for until its items are taken."""
-
-    def __init__(self, stream: Stream, sender: Cell) -> None:
-        taker = stream.taker
-        about = f"the consumer of the items of {stream.cell.full_path}" if taker is None else TAKING
-        super().__init__(taker, about)
+            # An `Outsider` has all that is used of the target of a wait.
+            super().__init__(cast("Cell", consumer), TAKING)
         self._stream = stream
         self._sender = sender
 
@@ -100,12 +96,12 @@ class _Taking(Wait):
     def link(self) -> Link | None:
         """Return itself, if there is no other consumer, and the stream is not closed."""
         stream = self._stream
-        if stream.closed or stream.has_other_takers(self.target):
+        if stream.closed or stream.has_other_consumers(self.target):
             return None
         return super().link()
 
     @override
-    def cancel(self, msg: Any = None) -> bool:
+    def cancel(self, msg: object = None) -> bool:
         """Settle by raising CancelledError; no message waits at the consumer."""
         if self.finished:
             return False
@@ -114,79 +110,81 @@ class _Taking(Wait):
 
     def deadlock(self) -> Deadlock | None:
         """Find the circular wait of the consumer, if there is one."""
-        if self.finished or self.link() is None:
+        consumer = self._stream.consumer
+        if self.finished or self.link() is None or self._sender.guarded or consumer is None:
             return None
-        sender = self._sender
-        return None if sender.guarded else find_cycle(sender, self._stream.taker, TAKING)
+        return find_cycle(self._sender, consumer, TAKING)
 
-    def look_again(self) -> None:
-        """Let somebody in the circle fail, if it is one still."""
+    def fail_if_deadlocked(self) -> None:
+        """Let somebody in the circle fail, if it is still a circle."""
         deadlock = self.deadlock()
         if deadlock is None:
             return
-        taker: Any = self._stream.taker
-        if not isinstance(taker, Outsider):
+        consumer = self._stream.consumer
+        if not isinstance(consumer, Outsider):
             self.set_exception(deadlock)
-        elif taker.asked is not None:
-            fail(taker.asked.reply, deadlock)  # this actor has done nothing wrong
+        elif consumer.asked is not None and consumer.asked.reply is not None:
+            # The consumer's ask has closed the circle, and this actor has done nothing wrong.
+            fail_with_deadlock(consumer.asked.reply, deadlock)
 
 
 _FEW_CONSUMERS: Final = 16
 """Up to this many consumers are all woken for an item, and all checked when another one comes."""
 
-_SHALLOW: Final = MAX_DEPTH - 12
-"""So many idle drivers are left where asks are not deeply nested."""
+_IDLE_DRIVERS_FOR_INLINE: Final = MAX_DEPTH - 12
+"""A handler begins on its consumer's stack only if so many drivers are idle."""
 
 
-def _unknown() -> None:
+def _no_task() -> None:
     """Take the place of a weak reference to a task, where the task is not known."""
 
 
-class Stream:
+class StreamedReply:
     """One stream of replies, for both of its ends. `send` sends its message."""
 
     def __init__(self, envelope: MessageEnvelope, timeout: float | None, ahead: int) -> None:
         self.cell: Cell = envelope.cell
         self.envelope: MessageEnvelope = envelope
-        self.timeout: float | None = timeout  # seconds to wait for each item; None for ever
+        self.timeout: float | None = timeout  # seconds to wait for each item; None forever
         self.follows: bool = True  # whether a task's events are wanted, and not its result alone
         self.closed: bool = False  # whether the consumer has left
-        self.generates: bool = False  # the handler sends the items, and its reply is none
+        self.generates: bool = False  # whether the handler sends items, and its reply is no item
         self.error: BaseException | None = None  # why it ended, if it did not end well
         self.handler_raised: bool = False  # whether that is what the handler raised
-        self.taker: Any = None  # the consumer that took, or waits for, the latest item; or None
-        self.latest_task: Callable[[], Any] = _unknown  # returns the task of this consumer
-        self._takers: dict[Any, None] = {}  # all consumers that have taken an item
-        self._takers_kept = 0  # how many were left after the last search for those that ended
+        self.consumer: Party | None = None  # that took, or waits for, the latest item
+        self.latest_task: Callable[[], object] = _no_task  # returns the task of this consumer
+        self._consumers: dict[Party, None] = {}  # all consumers that have taken an item
+        self._consumers_kept = 0  # how many were left after the last search for those that ended
         self.at_end: list[Callable[[], object]] = []  # called once, when all is over
         self.credits: int = ahead  # how many more the handler may send before one is taken
-        self.items: deque[Any] = deque()
-        self._early: dict[int, Any] = {}  # that overtook another
-        self._expected = 0
+        self.items: deque[object] = deque()  # that have arrived, and were not taken
+        self._early: dict[int, object] = {}  # by number: items that overtook an earlier one
+        self._arrived = 0  # how many items have arrived in order
         self.produced: int = 0  # how many items it has sent
         self.producers: deque[Wait | asyncio.Future[None]] = deque()  # who waits until one is taken
-        self._ended = False
-        self._waiting: deque[Any] = deque()  # the replies of consumers that wait for an item
+        self._ended = False  # whether the handler has
+        self._waiting: deque[Reply] = deque()  # the replies of consumers that wait for an item
         self._waiting_kept = 0  # how many were left after the last search for canceled ones
-        envelope.stream, envelope.is_simple = self, False
+        envelope.stream = self
+        envelope.is_simple = False
 
     def send(self) -> None:
         """Send the ask."""
         envelope = self.envelope
         token = envelope.cancellation
         if token is not None:
-            self.at_end.append(token.on_cancel(self._cancelled))
+            self.at_end.append(token.on_cancel(self._token_canceled))
             if self.closed:
                 return
-        asker: Any = getattr(envelope.sender_cell, "front", None)
-        if asker is not None:
+        sender = envelope.sender_cell
+        if isinstance(sender, Cell):
             # A consumer that crashes runs no `finally`, so it cannot close the stream.
-            self.at_end.append(call_when_stopped(asker, lambda _: self.close(), self.done))
+            self.at_end.append(call_when_stopped(sender.front, lambda _: self.close(), self.done))
         self.cell.system.world.deliver(self.cell, item_of(envelope, self))
         start_expiry_timer(envelope, self)
-        # Within the slice of time the first items are there without a turn of the loop. Streams
-        # of streams take 15 levels of recursion each: only the outermost do it.
-        if len(self.cell.system.pool) >= _SHALLOW:
+        # Run on this stack, the handler has its first items ready without a turn of the loop. But
+        # a stream takes 15 Python frames, so of nested streams only the outermost do that.
+        if len(self.cell.system.pool) >= _IDLE_DRIVERS_FOR_INLINE:
             run_inline(self.cell)
 
     # ------------------------------------------------------------ the reply
@@ -204,7 +202,7 @@ class Stream:
         """Call *function* when the consumer has left, or has taken all items."""
         self.at_end.append(partial(function, self))
 
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Settle with the handler's end; the reply of one that is no generator is an item."""
         if value is not END and not self.generates:
             self.items.append(value)
@@ -218,27 +216,28 @@ class Stream:
         """Settle with what the handler raised."""
         self.handler_raised = True
         if not is_declared(self.envelope.message, error):
-            self.at_end.append(partial(self._failed_unheard, error))
+            self.at_end.append(partial(self._report_unseen_failure, error))
         self._settle(error)
 
-    def _failed_unheard(self, error: BaseException) -> None:
+    def _report_unseen_failure(self, error: BaseException) -> None:
         # The consumer left before it took the last items, so it did not get the error that follows
         # them. A deadlock is different: the consumer already got this error.
         if self.closed and not isinstance(error, Deadlock):
             self.cell.system.world.report_failure(self.cell, self.envelope.message, error)
 
-    def cancel(self, msg: Any = None) -> bool:
+    def cancel(self, msg: object = None) -> bool:
         """Leave the stream."""
         return self.close()
 
     def _settle(self, error: BaseException | None) -> None:
         if self.done():
             return
-        self._ended, self.error = True, error
+        self._ended = True
+        self.error = error
         self.cell.system.settled += 1
-        self._ready()
+        self._wake_consumers()
 
-    def push(self, item: Any) -> None:
+    def push(self, item: object) -> None:
         """Send an item, even if there is no room, unless the consumer has left."""
         if self.closed:
             return
@@ -250,31 +249,61 @@ class Stream:
             self.arrive(number, item)
             return
         source = system.current_cell() or self.cell
-        way = system.world.route_reply(
+        reply_route = system.world.route_reply(
             Callback(partial(self.arrive, number), lambda: self.closed, self.close),
             source,
             "item",
             self.envelope,
         )
-        way.set_result(item)
+        reply_route.set_result(item)
 
-    produce: Any = produce
-    room: Any = room
+    def produce(self, generator: AsyncGenerator[object, None]) -> Coroutine[Any, Any, object]:
+        """Send the items of a handler that is an async generator; the result is `END`."""
+        return produce(self, generator)
 
-    def arrive(self, number: int, item: Any) -> None:
-        """Take an item in, in order."""
-        if number == self._expected:  # always so in live runs
+    async def room(self) -> None:
+        """Wait until another item may be sent, or the stream has been left.
+
+        Raises:
+            Deadlock: If the consumer of the items waits for the actor that sends them.
+        """
+        system = self.cell.system
+        while self.credits <= 0 and not self.closed:
+            wait = self._new_wait_for_room()
+            self.producers.append(wait)
+            try:
+                await outcome(wait)
+            finally:
+                # If this sender has nothing more to send, the next one may use the room.
+                if self.producers and not system.loop.is_closed():
+                    system.loop.call_soon(self.offer_room)
+
+    def _new_wait_for_room(self) -> Wait | asyncio.Future[None]:
+        system = self.cell.system
+        sender = system.current_cell()
+        if sender is None:  # a task that the handler has made
+            future: asyncio.Future[None] = system.loop.create_future()
+            return future
+        wait = _RoomForItemWait(self, sender)
+        if wait.deadlock() is not None:
+            # Not at once: perhaps a task was just made that takes the next item.
+            system.loop.call_soon(wait.fail_if_deadlocked)
+        return wait
+
+    def arrive(self, number: int, item: object) -> None:
+        """Receive the item of this number. Consumers get the items in the order of the numbers."""
+        if number == self._arrived:  # always so in live runs
             self.items.append(item)
-            self._expected += 1
+            self._arrived += 1
         else:
             self._early[number] = item
-        while self._early and self._expected in self._early:
-            self.items.append(self._early.pop(self._expected))
-            self._expected += 1
+        while self._early and self._arrived in self._early:
+            self.items.append(self._early.pop(self._arrived))
+            self._arrived += 1
         if self._waiting:
-            self._ready()
+            self._wake_consumers()
 
-    def _ready(self) -> None:
+    def _wake_consumers(self) -> None:
         """Wake consumers: all if no item will come, else a few more than there are items."""
         wake_ups = len(self._waiting)
         if not self.is_over:
@@ -291,15 +320,15 @@ class Stream:
     @property
     def is_over(self) -> bool:
         """Whether no item will come any more."""
-        return self.closed or (self._ended and self._expected >= self.produced)
+        return self.closed or (self._ended and self._arrived >= self.produced)
 
     @property
     def is_coming(self) -> bool:
         """Whether an item is there or on its way: a wait for it ends."""
-        return bool(self.items) or self._expected < self.produced
+        return bool(self.items) or self._arrived < self.produced
 
-    def take(self) -> Any:
-        """Take the item that is there, and let the handler go on."""
+    def take(self) -> object:
+        """Take the item that is there, and let the handler continue."""
         item = self.items.popleft()
         self.credits += 1
         if self.producers:
@@ -307,12 +336,12 @@ class Stream:
         return item
 
     def offer_room(self) -> None:
-        """Let the next sender that waits for room go on, if there is room."""
+        """Let the next sender that waits for room continue, if there is room."""
         if self.credits > 0:
-            self._let_on()
+            self._resume_producer()
 
-    def _let_on(self) -> None:
-        """Let the first sender that waits for room go on."""
+    def _resume_producer(self) -> None:
+        """Let the first sender that waits for room continue."""
         while self.producers:
             producer = self.producers.popleft()
             if not producer.done():
@@ -323,43 +352,45 @@ class Stream:
         """Let all send their items: no items are read until they have ended."""
         self.credits = maxsize
         while self.producers:
-            self._let_on()
+            self._resume_producer()
 
-    def taken_by(self, taker: Any, task: Any = None) -> None:
-        """Learn who is about to take an item.
+    def taken_by(self, consumer: Party | None, task: object = None) -> None:
+        """Learn who is about to take an item; None if that is not known.
 
-        That is an actor's cell, a run, what stands for a task, or None if it is not known. *task*
-        is the task that it runs as; None if it is no coroutine.
+        *task* is the task that it runs as; None if it is no coroutine.
         """
-        # It must not be kept: it has what it raised, and so the stream.
-        self.latest_task = _unknown if task is None else ref(task)
-        if taker is not self.taker:
-            self.taker = taker
-            if taker is not None and taker not in self._takers:
-                # Each item may be taken by a task of its own.
-                if _is_time_to_search(len(self._takers), self._takers_kept):
-                    self._takers = {each: None for each in self._takers if _runs(each)}
-                    self._takers_kept = len(self._takers)
-                self._takers[taker] = None
+        # Weak, because a task keeps its exception, whose traceback would keep the stream open.
+        self.latest_task = _no_task if task is None else ref(task)
+        if consumer is self.consumer:
+            return
+        self.consumer = consumer
+        if consumer is None or consumer in self._consumers:
+            return
+        # Each item may be taken by a task of its own, so those that have ended are removed.
+        if _is_time_to_search(len(self._consumers), self._consumers_kept):
+            self._consumers = {other: None for other in self._consumers if _runs(other)}
+            self._consumers_kept = len(self._consumers)
+        self._consumers[consumer] = None
 
-    def has_other_takers(self, taker: Any) -> bool:
-        """Return whether there is another consumer than *taker*."""
+    def has_other_consumers(self, consumer: Party | None) -> bool:
+        """Return whether there is another consumer than *consumer*."""
         # The newest are the most likely to run still.
-        return any(each is not taker and _runs(each) for each in reversed(self._takers))
+        return any(other is not consumer and _runs(other) for other in reversed(self._consumers))
 
-    def interrupted(self, taker: Any) -> None:
-        """Close the stream if its only consumer, *taker*, was cancelled while it waited."""
-        if self.has_other_takers(taker):
-            self._ready()  # it may have been woken for an item, which another one must take now
+    def interrupted(self, consumer: Party | None) -> None:
+        """Close the stream if its only consumer, *consumer*, was cancelled while it waited."""
+        if self.has_other_consumers(consumer):
+            # It may have been woken for an item, which another one must take now.
+            self._wake_consumers()
         else:
             reason = "the consumer of the items was cancelled"
             self.close(AskCancelled(self.cell.full_path, self.envelope.message, reason))
 
-    def when_ready(self, reply: Any) -> None:
+    def when_ready(self, reply: Reply) -> None:
         """Settle *reply* when there is an item, or none any more."""
-        # Those who gave up must not pile up while nothing comes.
+        # Canceled waits must not pile up while nothing comes.
         if _is_time_to_search(len(self._waiting), self._waiting_kept):
-            self._waiting = deque(each for each in self._waiting if not each.done())
+            self._waiting = deque(wait for wait in self._waiting if not wait.done())
             self._waiting_kept = len(self._waiting)
         self._waiting.append(reply)
 
@@ -367,10 +398,10 @@ class Stream:
         """Leave the stream because no item came in so many seconds."""
         self.close(AskTimeout(self.cell.full_path, self.envelope.message, seconds))
 
-    def _cancelled(self) -> None:
+    def _token_canceled(self) -> None:
         # If the handler has started, the envelope cancels it.
         self._leave(self.envelope.cancelled_error())
-        self._ready()
+        self._wake_consumers()
 
     def close(self, error: BaseException | None = None) -> bool:
         """Leave the stream: its handler is cancelled at once.
@@ -381,17 +412,19 @@ class Stream:
             return False
         if not self._ended and self.envelope.is_handled:
             self.envelope.handled_by.cancel()
-        self._ready()  # the handler is cancelled before the consumer continues
+        self._wake_consumers()  # the handler is cancelled before the consumer continues
         return True
 
     def _leave(self, error: BaseException | None) -> bool:
         if self.closed:
             return False
-        self.closed, self.error, self.handler_raised = True, error, False
+        self.closed = True
+        self.error = error
+        self.handler_raised = False
         self.items.clear()
         self._early.clear()
         while self.producers:  # producers in other tasks continue without a consumer
-            self._let_on()
+            self._resume_producer()
         self.cell.system.settled += 1
         if not self._ended and not self.envelope.is_handled:
             self.cell.system.world.asker_left(self.cell)
@@ -400,7 +433,8 @@ class Stream:
 
     def end(self) -> None:
         """Call the functions for the end: all items are taken, or the consumer has left."""
-        functions, self.at_end = self.at_end, []
+        functions = self.at_end
+        self.at_end = []
         for function in functions:
             function()
 
@@ -410,8 +444,8 @@ def _is_time_to_search(consumers: int, kept: int) -> bool:
     return consumers <= _FEW_CONSUMERS or consumers >= 2 * kept
 
 
-def _runs(taker: Any) -> bool:
-    if type(taker) is Outsider:
-        return taker.runs
-    state: int = taker.state
-    return QUEUED < state < STOPPED
+def _runs(consumer: Party) -> bool:
+    """Tell whether a consumer may still take items: an actor only while it handles a message."""
+    if isinstance(consumer, Outsider):
+        return consumer.runs
+    return consumer.state not in {IDLE, QUEUED, STOPPED}

@@ -44,6 +44,6 @@ def enter_system(system: System) -> None:
 
 
 def leave_system(system: System) -> None:
-    """Make the system the current one again that was it before `enter_system`."""
+    """Restore the system that was the current one before `enter_system`."""
     entered = system.parts.find(_Entered)
     _ENTERED.set(None if entered is None else entered.outer)

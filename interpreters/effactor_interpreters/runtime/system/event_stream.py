@@ -16,7 +16,7 @@ from effactor import events
 from effactor._arguments import check_callable, count
 from effactor._quoting import quoted
 from effactor_interpreters.runtime.actors.configured import configure_later
-from effactor_interpreters.runtime.asking.stream_sources import Channel
+from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.state.loop_checks import check_here
 
 if TYPE_CHECKING:
@@ -25,10 +25,14 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-_ALL: Final[frozenset[type[events.SystemEvent]]] = frozenset(
+_ALL_KINDS: Final[frozenset[type[events.SystemEvent]]] = frozenset(
     kind for base in (events.MessageEvent, events.ActorEvent) for kind in base.__subclasses__()
 )
-_OF_MESSAGES: Final = frozenset(events.MessageEvent.__subclasses__())
+_MESSAGE_KINDS: Final = frozenset(events.MessageEvent.__subclasses__())
+
+
+def _nothing() -> None:
+    pass
 
 
 @dataclass(eq=False, repr=False, slots=True)
@@ -45,7 +49,7 @@ class EventListener:
     listener: Callable[[Any], object]
     kinds: frozenset[type[events.SystemEvent]]
     ended: bool = False
-    at_end: Callable[[], object] = bool  #: :meta private:
+    at_end: Callable[[], object] = _nothing  #: :meta private:
 
     def cancel(self) -> None:
         """End the subscription. A second call does nothing."""
@@ -68,10 +72,10 @@ class Events:
         self._system = system
         # The listeners of each kind of event, in the order in which they have subscribed.
         self._of_kind: dict[type[events.SystemEvent], dict[EventListener, None]] = {
-            kind: {} for kind in _ALL
+            kind: {} for kind in _ALL_KINDS
         }
         self._streams = WeakKeyDictionary[EventStream, None]()
-        self._over = False
+        self._has_ended = False
         self.wanted: frozenset[type[events.SystemEvent]] = frozenset()  # no other kinds are made
         self.next_span: Callable[[], int] = itertools.count(1).__next__
 
@@ -105,7 +109,7 @@ class Events:
                     f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
                 )
         check_here(self._system, "subscribe")
-        chosen = frozenset(each for each in _ALL if not kinds or issubclass(each, kinds))
+        chosen = frozenset(kind for kind in _ALL_KINDS if not kinds or issubclass(kind, kinds))
         subscription = EventListener(self, listener, chosen)
         for kind in subscription.kinds:
             self._of_kind[kind][subscription] = None
@@ -123,15 +127,15 @@ class Events:
             An async iterator, which is also a context manager. It ends when the system has shut
             down.
         """
-        made = EventStream(self._system, kinds, capacity)
-        if self._over:
-            made.close()
-        self._streams[made] = None
-        return made
+        stream = EventStream(self._system, kinds, capacity)
+        if self._has_ended:
+            stream.close()
+        self._streams[stream] = None
+        return stream
 
     def end(self) -> None:
         """End all streams, because the system has shut down."""
-        self._over = True
+        self._has_ended = True
         for stream in list(self._streams):
             stream.close()
 
@@ -152,7 +156,7 @@ class Events:
         """
         self.wanted = frozenset(kind for kind, listeners in self._of_kind.items() if listeners)
         system = self._system
-        wants_envelopes = not self.wanted.isdisjoint(_OF_MESSAGES) or bool(system.carrier)
+        wants_envelopes = not self.wanted.isdisjoint(_MESSAGE_KINDS) or bool(system.carrier)
         system.observed = bool(self.wanted)
         system.traced = wants_envelopes or system.slow is not None
         if wants_envelopes:
@@ -178,7 +182,8 @@ class EventStream:
     def __init__(self, system: System, kinds: tuple[type[Any], ...], capacity: int) -> None:
         self._system = system
         self._channel = Channel[Any](count("stream", "capacity", capacity), "drop_oldest")
-        self._turn = asyncio.Lock()  # several tasks may take events, but a channel serves one
+        # Several tasks may take events, but a channel serves only one at a time.
+        self._consumer_lock = asyncio.Lock()
         # The system holds only the channel, so a stream that is left by `break` is garbage.
         self._subscription = events_of(system).subscribe(self._channel.offer_nowait, *kinds)
 
@@ -195,7 +200,7 @@ class EventStream:
         """Wait for the next event."""
         if not self._subscription.ended:
             check_here(self._system, "events.stream")
-        async with self._turn:
+        async with self._consumer_lock:
             return await anext(self._channel)
 
     def close(self) -> None:
@@ -217,6 +222,7 @@ class EventStream:
 
     def __del__(self) -> None:
         """Close the stream: after `break`, no other code can do it."""
+        # The attribute is missing if the constructor has raised.
         subscription: EventListener | None = getattr(self, "_subscription", None)
         if subscription is None or subscription.ended:
             return
@@ -231,7 +237,8 @@ class EventStream:
 def _give_envelopes_to_all(system: System) -> None:
     """Configure the plain cells. Only those spawned since the last call can be plain."""
     newest_first = reversed(system.cells.values())
-    for cell in list(takewhile(lambda cell: not cell.extras.is_traceable, newest_first)):
+    new_cells = list(takewhile(lambda cell: not cell.extras.is_traceable, newest_first))
+    for cell in new_cells:
         cell.extras.is_traceable = True
         if cell.is_plain:
             configure_later(cell)

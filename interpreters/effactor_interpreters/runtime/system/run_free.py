@@ -1,17 +1,24 @@
-"""`run_free`: run a program, as the current actor or as a run of its own."""
+"""Run a program from a coroutine: as an actor, or as a run of its own."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor.errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
+from effactor.programs._exits import FailedWith
 from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.synchronous import answer_of
+from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
-from effactor_interpreters.runtime.state.runs import ProgramRun
+from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
+from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.runs import ProgramRun, end_of
+from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
     from effactor.programs._program import Program
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -34,3 +41,34 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
         # Only now, so that other programs do not pay for the loop of rounds.
         return await run_free(system, in_rounds(result.program))
     return result
+
+
+async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
+    """Run a program as an actor: in its handler, or in a task that the handler has created.
+
+    Cancelling this interrupts the program, and waits until it has ended.
+
+    Raises:
+        RuntimeError: In another thread or event loop.
+    """
+    check_here(cell.system, "self.context")
+    if cell.system.current_cell() is cell:
+        return await cell.run_program(program)
+    if cell.state == STOPPED:
+        raise ActorStopped(cell.full_path, None, why_stopped(cell))
+    # The actor itself does not wait for this task. So the program runs as a branch, whose asks are
+    # never taken for a part of a deadlock.
+    fiber = cell.system.new_fiber(cell.system.table, cell).child(program)
+
+    def stopped(_result: object) -> None:
+        fiber.abandon()  # the actor's programs are not executed any more
+        if fiber.on_end is not None:
+            fiber.on_end(FailedWith(ActorStopped(cell.full_path, None, why_stopped(cell))))
+
+    stop_watching = call_when_stopped(cell, stopped, lambda: fiber.outcome is not None)
+    fiber.begin()
+    try:
+        outcome = await end_of(fiber)
+    finally:
+        stop_watching()
+    return answer_of(outcome)

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from copy import deepcopy
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from typing_extensions import override
 
@@ -28,6 +28,7 @@ from effactor_interpreters.runtime.state.replies import Callback, reject
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
+    from asyncio import Future
     from collections.abc import Callable, Coroutine
 
     from effactor_interpreters.runtime.state.cell import Cell
@@ -47,7 +48,7 @@ class BetweenMessages(SystemMessage):
     waits_for_messages = True
 
     _name: str
-    do: Callable[[Cell], Steps[Any]]
+    action: Callable[[Cell], Steps[Any]]
 
     @override
     def __repr__(self) -> str:
@@ -61,18 +62,24 @@ class _NotSaved:
     error: Exception
 
 
-def _save_one(cell: Cell) -> Steps[Any]:
+class _StateToLoad(NamedTuple):
+    cell: Cell
+    state: object
+
+
+def _save_one(cell: Cell) -> Steps[object]:
     """Return an actor's state, when none of its handlers runs; or why it cannot be saved."""
     if cell.own_router is not None:
         yield from cell.own_router.rest()
     try:
+        state = yield from cell.finish(cell.actor.save_state())
         # A copy, because the next message may change what the hook returned.
-        return deepcopy((yield from cell.finish(cell.actor.save_state())))
+        return deepcopy(state)
     except Exception as error:
         return _NotSaved(error)
 
 
-def _load_one(state: Any, cell: Cell) -> Steps[None]:
+def _load_one(state: object, cell: Cell) -> Steps[None]:
     """Give an actor its state, when none of its handlers runs; what that raises is a failure."""
     if cell.own_router is not None:
         yield from cell.own_router.rest()
@@ -81,22 +88,26 @@ def _load_one(state: Any, cell: Cell) -> Steps[None]:
 
 
 _SAVE = BetweenMessages("save_state", _save_one)
-_BEHIND = BetweenMessages("probe", lambda cell: cell.finish(None))
+# It does nothing. Its reply tells that all earlier messages have left the mailbox.
+_PROBE = BetweenMessages("probe", lambda cell: cell.finish(None))
 
 
-def _give(cell: Cell, request: SystemMessage, reply: Any) -> None:
+def _send(cell: Cell, request: SystemMessage, reply: Future[object]) -> None:
     """Send an actor a system message; a worker's waits for the messages of its pool first."""
-    deliver, question = cell.system.world.deliver, Question((request, reply))
+    deliver = cell.system.world.deliver
+    question = Question((request, reply))
     if isinstance(cell, Worker):
-        # What the front handed out before it meets this, the worker has.
-        through = Callback(lambda _: deliver(cell, question), reply.done, partial(reject, reply))
-        deliver(cell.router.front, Question((_BEHIND, through)))
+        # When the pool has replied to the probe, its workers have all earlier messages.
+        then_ask_worker = Callback(
+            lambda _: deliver(cell, question), reply.done, partial(reject, reply)
+        )
+        deliver(cell.router.front, Question((_PROBE, then_ask_worker)))
     else:
         deliver(cell, question)
 
 
 def save(system: System) -> Coroutine[Any, Any, dict[str, Any]]:
-    """Do what `ActorSystem.save_state` promises; what it must not be called from is at once."""
+    """Do what `ActorSystem.save_state` promises; a call in a handler is an error at once."""
     _check_outside(system, "save_state")
     return _save(system)
 
@@ -123,15 +134,15 @@ async def _save(system: System) -> dict[str, Any]:
     if system.loop is None:
         return {}
     system.bind()
-    asked: list[tuple[Cell, Any]] = []
+    replies: dict[Cell, Future[object]] = {}
     for cell in list(system.cells.values()):
         if type(cell.actor).save_state is not Actor.save_state and cell.is_alive:
             reply = system.loop.create_future()
-            _give(cell, _SAVE, reply)
-            asked.append((cell, reply))
+            _send(cell, _SAVE, reply)
+            replies[cell] = reply
     states: dict[str, Any] = {}
     try:
-        for cell, reply in asked:
+        for cell, reply in replies.items():
             try:
                 state = await reply
             except ActorStopped:
@@ -141,21 +152,21 @@ async def _save(system: System) -> dict[str, Any]:
             if state is not None:
                 states[cell.ref.path] = state
     finally:
-        for _, reply in asked:
+        for reply in replies.values():
             reply.cancel()
     return states
 
 
-def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> list[tuple[Cell, Any]]:
+def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> list[_StateToLoad]:
     """Find the actors, in the order of their start, each with a state of its own."""
-    found: dict[Cell, Any] = {}
+    copies: dict[Cell, object] = {}
     missing: dict[str, tuple[str, ...]] = {}
     for path, state in states.items():
         check_type("load_state", "the keys of states", path, str, "paths")
         cell = system.cells.get(path) or system.cells.get(system.relative(path))
         if cell is None or not cell.is_alive:
             missing[path] = nearest(system, path)
-        elif cell in found:
+        elif cell in copies:
             raise ValueError(
                 f"load_state: states has {cell.ref.path!r} twice, also as {cell.full_path!r}"
             )
@@ -166,14 +177,14 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
                 f"define {kind}.load_state(self, state), or leave {quoted(path)} out"
             )
         else:
-            found[cell] = _copied(path, state)
+            copies[cell] = _copied(path, state)
     if missing and unknown == "fail":
         raise UnknownActors(missing)
-    return [(cell, found[cell]) for cell in system.cells.values() if cell in found]
+    return [_StateToLoad(cell, copies[cell]) for cell in system.cells.values() if cell in copies]
 
 
-def _copied(path: str, state: Any) -> Any:
-    """Copy a state, so that the actor does not share it with its giver."""
+def _copied(path: str, state: object) -> object:
+    """Copy a state, so that the actor does not share it with the caller."""
     try:
         return deepcopy(state)
     except Exception as error:
@@ -181,20 +192,24 @@ def _copied(path: str, state: Any) -> Any:
         raise
 
 
-async def _load(system: System, targets: list[tuple[Cell, Any]]) -> None:
+async def _load(system: System, targets: list[_StateToLoad]) -> None:
     if not targets:
         return
     system.bind()
     for cell, state in targets:
         request = BetweenMessages("load_state", partial(_load_one, state))
         reply = system.loop.create_future()
-        _give(cell, request, reply)
+        _send(cell, request, reply)
         try:
             await reply
         except Exception as error:
-            is_own = isinstance(error, HandlerFailed) and error.message is request
-            if isinstance(error, ActorStopped):
-                is_own = error.target == cell.full_path or error.message is _BEHIND
-            if is_own:  # about this request, and not about an ask of the hook
+            if _is_about_request(error, cell, request):
                 raise
             raise HandlerFailed(cell.full_path, request, error) from error
+
+
+def _is_about_request(error: Exception, cell: Cell, request: BetweenMessages) -> bool:
+    """Tell whether an error is about the request itself, and not about an ask of the hook."""
+    if isinstance(error, ActorStopped):
+        return error.target == cell.full_path or error.message is _PROBE
+    return isinstance(error, HandlerFailed) and error.message is request

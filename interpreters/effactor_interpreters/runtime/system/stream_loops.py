@@ -13,12 +13,12 @@ from effactor.streams._iterated import Iterated
 from effactor.streams._sources import AwaitSource, Open, Opened
 from effactor.streams._stream import HANDLED, Stream
 from effactor.topics._topic import Subscription
+from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.asking.reply_consumers import on_its_thread
 from effactor_interpreters.runtime.asking.stream_sources import (
-    Channel,
-    Iteration,
-    Reader,
-    cancelled,
+    AsyncIterableSource,
+    IterableSource,
+    cancel_and_wait,
 )
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state.replies import settle
@@ -27,6 +27,7 @@ from effactor_interpreters.runtime.topics.part import open_messages
 
 if TYPE_CHECKING:
     from asyncio import Future, Task
+    from collections.abc import Awaitable
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.system import System
@@ -34,27 +35,31 @@ if TYPE_CHECKING:
 
 def _open(operation: Open, fiber: Fiber) -> Opened:
     """Begin to take the items of a source."""
-    system, source = fiber.owner.system, operation.source
-    origin: Any = source.origin
+    system = fiber.owner.system
+    source = operation.source
+    origin = source.origin
     if isinstance(origin, Subscription):
         messages: Opened = open_messages(system, origin)
         return messages
     if isinstance(origin, Channel):
-        return origin  # pyright: ignore[reportUnknownVariableType]
+        return origin
     if isinstance(origin, AsyncIterable):
-        return Reader(system, origin, source.ahead)  # pyright: ignore[reportUnknownArgumentType]
-    return Iteration(system.loop, origin)
+        return AsyncIterableSource(system, origin, source.ahead)
+    return IterableSource(system.loop, origin)
 
 
-def _wait(operation: AwaitSource, fiber: Fiber) -> Any:
+def _await_source(operation: AwaitSource, fiber: Fiber) -> object:
     """Return the result of a function, or let the fiber wait for it."""
-    answer: Any = operation.function()
+    answer = operation.function()
     if answer is None or isinstance(answer, Iterator):
         return answer  # pyright: ignore[reportUnknownVariableType]
-    return await_in_task(fiber, answer, operation)
+    return await_in_task(fiber, cast("Awaitable[object]", answer), operation)
 
 
-SOURCES: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {Open: _open, AwaitSource: _wait}
+SOURCES: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    Open: _open,
+    AwaitSource: _await_source,
+}
 """What the operations of sources do."""
 
 
@@ -68,35 +73,40 @@ class Items(Iterated[Any]):
 
     def __init__(self, system: System, stream: Stream[Any, Any, Any]) -> None:
         super().__init__()
-        self._here: Iterator[Any] | None = iter(())  # None after the last one
+        self._available: Iterator[object] | None = iter(())  # None after the last item
         self._pump = _Pump(system, stream)
 
     @override
     async def __anext__(self) -> Any:
         """Wait for the next item. Failures of the stream are raised."""
         pump = self._pump
-        pump.run.taken()()  # the last item was handled
+        pump.acknowledge()  # the loop has handled the previous item
         try:
-            while self._here is not None:
-                for item in self._here:
-                    if event := cast("Any", pump.run.event()):
-                        HANDLED.set(event)  # the task of the pump may have taken it
-                        if event.span is not None:
-                            event.span.enter()
+            while self._available is not None:
+                for item in self._available:
+                    self._enter_event()
                     return item
-                pump.run.taken()()  # also those that were left out
-                self._here = await pump.more()
+                pump.acknowledge()  # also the items that a filter has left out
+                self._available = await pump.more()
         except BaseException:
             # Close it now: a stored exception may keep the loop alive.
-            await cancelled(pump.task)
+            await cancel_and_wait(pump.task)
             raise
         raise StopAsyncIteration
 
+    def _enter_event(self) -> None:
+        """Make the event of a stream agent the current one here: the pump's task has taken it."""
+        event = cast("Any", self._pump.run.event())  # its class belongs to a library
+        if event:
+            HANDLED.set(event)
+            if event.span is not None:
+                event.span.enter()
+
     @override
     async def aclose(self) -> None:
-        """Close the stream, and wait until its finalisers have run."""
-        self._here = None
-        await cancelled(self._pump.task)
+        """Close the stream, and wait until its finalizers have run."""
+        self._available = None
+        await cancel_and_wait(self._pump.task)
 
     @override
     def _forgotten(self) -> None:
@@ -117,9 +127,15 @@ class _Pump:
         self._wanted: Future[None] | None = None  # what the program waits for
         self._given: Future[Iterator[Any] | None] | None = None  # what the loop waits for
 
+    def acknowledge(self) -> None:
+        """Tell the stream's source that all items which were taken so far are handled."""
+        acknowledge_taken = self.run.taken()
+        acknowledge_taken()
+
     async def more(self) -> Iterator[Any] | None:
         """Wait for more items; return None at the end."""
-        system, task = self.system, self.task
+        system = self.system
+        task = self.task
         if task is not None and task.done():
             if not task.cancelled():
                 task.result()  # it raises what the stream has failed with
@@ -130,19 +146,23 @@ class _Pump:
                 "each loop"
             )
         system.bind()
-        given = self._given = system.loop.create_future()
+        given: Future[Iterator[Any] | None] = system.loop.create_future()
+        self._given = given
         if task is None:
             work = run_free(system, self._serve().ensure(self.run.close))
-            task = self.task = system.loop.create_task(work, name="async for")
+            task = system.loop.create_task(work, name="async for")
+            self.task = task
             task.add_done_callback(self._ended)
         else:
             settle(self._wanted)  # unless it is being left
-        found: Iterator[Any] | None = await given
-        return found
+        return await given
 
     @program
     def _serve(self) -> Do[None, Any, Any]:
-        while (items := (yield from self.run.pull)) is not None:
+        while True:
+            items = yield from self.run.pull
+            if items is None:
+                return
             yield from AwaitSource(self._stream, partial(self._hand_over, items))
 
     def _hand_over(self, items: Iterator[Any]) -> Future[None]:

@@ -5,16 +5,16 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from returns.maybe import Nothing, Some
+from returns.maybe import Maybe, Nothing, Some
 from typing_extensions import override
 
 from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
-from effactor_interpreters.runtime.actors.finding import nobody, receiver
+from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
-from effactor_interpreters.runtime.asking.deadlocks import outsider
-from effactor_interpreters.runtime.asking.reply_consumers import next_item
-from effactor_interpreters.runtime.asking.streamed_reply import Stream
+from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
+from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
+from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.state.replies import FiberWait, Link
@@ -30,16 +30,17 @@ if TYPE_CHECKING:
 def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     """Send the message; the stream ends with the program's scope."""
     owner = fiber.owner
-    system, ref, message = owner.system, operation.ref, operation.message
+    system = owner.system
+    ref = operation.ref
+    message = operation.message
     cell = receiver(system, ref, asked=message)
     if cell is None:
-        raise OperationFailed(nobody(system, ref, message))
+        raise OperationFailed(no_actor_error(system, ref, message))
     timeout = ask_seconds(system, operation.time_limit, "free_ask_stream")
-    limit, outer = fiber.time_limit, limit_of(owner)
-    if outer is not None:
-        limit = outer if limit is None else min(limit, outer)
+    limits = [limit for limit in (fiber.time_limit, limit_of(owner)) if limit is not None]
+    limit = min(limits, default=None)
     envelope = MessageEnvelope(cell, message, "ask", owner, operation.options, limit)
-    stream = Stream(envelope, timeout, operation.credits)
+    stream = StreamedReply(envelope, timeout, operation.credits)
     replies: Replies[Any, Any] = Replies(ref, message, stream)
     # A program that never ends may open any number of streams, so each removes its finalizer.
     remove_finalizer = fiber.its_scope().add_finalizer(CloseReplies(replies))
@@ -51,18 +52,18 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
 class _FiberItemWait(FiberWait):
     """What a fiber waits for until the next item is there."""
 
-    def __init__(self, stream: Stream, fiber: Fiber, target: Cell, message: Any) -> None:
+    def __init__(self, stream: StreamedReply, fiber: Fiber, target: Cell, message: object) -> None:
         super().__init__(fiber, target, message)
         self._stream = stream
 
     @override
-    def set_result(self, value: Any) -> None:
+    def set_result(self, value: object) -> None:
         """Resume the fiber with the item."""
         fiber = self._take()
         if fiber is None:
             return
         try:
-            item = _next(self._stream)
+            item = _take_item(self._stream)
         except OperationFailed as failed:
             fiber.resume_failed(failed.error)
         else:
@@ -70,21 +71,22 @@ class _FiberItemWait(FiberWait):
 
     @override
     def link(self) -> Link | None:
-        """Return the ask without whose reply the program can never go on, if it is one."""
+        """Return the ask without whose reply the program can never continue, if it is one."""
         return None if self._stream.is_coming else super().link()
 
 
-def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> Any:
+def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> object:
     """Return the next item, or wait for it."""
-    stream: Stream = operation.replies.stream
-    stream.taken_by(_taker(fiber))
+    stream: StreamedReply = operation.replies.stream
+    stream.taken_by(_consumer(fiber))
     if stream.items or stream.is_over:
-        return _next(stream)
-    next_item(stream, Asker(fiber.owner.system, fiber), partial(_FiberItemWait, stream))
+        return _take_item(stream)
+    wait_for_item(stream, Asker(fiber.owner.system, fiber), partial(_FiberItemWait, stream))
     return SUSPENDED
 
 
-def _next(stream: Stream) -> Any:
+def _take_item(stream: StreamedReply) -> Maybe[object]:
+    """Take the item that is there, or the end of the stream, or raise its failure."""
     if stream.items:
         return Some(stream.take())
     stream.end()
@@ -96,8 +98,9 @@ def _next(stream: Stream) -> Any:
     raise OperationFailed(error)
 
 
-def _taker(fiber: Fiber) -> Any:
-    owner = fiber.owner
+def _consumer(fiber: Fiber) -> Party | None:
+    """Return who consumes a stream, for the search for deadlocks. A branch counts as nobody."""
+    owner: Cell | ProgramRun = fiber.owner
     if fiber.parent is not None:
         return None
     return outsider(owner.system, owner) if isinstance(owner, ProgramRun) else owner

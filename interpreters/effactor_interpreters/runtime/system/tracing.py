@@ -34,7 +34,7 @@ def trace_messages(
     The attributes are `effactor.actor` and `effactor.sender` (paths), `effactor.actor.type` (the
     class), `effactor.seconds_waited` (in the mailbox), `effactor.attempt` (from 1), `effactor.step`
     (the `step_key()`), `error.type`, and `effactor.outcome`: "failed", "raised", "interrupted",
-    "stashed", or "abandoned" if the program will not go on in this process. A success has none.
+    "stashed", or "abandoned" if the program will not continue in this process. A success has none.
 
     Args:
         system: The actor system; for an `AgentSystem`, its `actor_system`.
@@ -50,7 +50,8 @@ def trace_messages(
         RuntimeError: In another thread or event loop than the system's.
     """
     check_type("trace_messages", "system", system, ActorSystem, "an ActorSystem")
-    inner, tracer = system_of(system), Tracer(tracer_provider)
+    inner = system_of(system)
+    tracer = Tracer(tracer_provider)
     check_here(inner, "trace_messages")
     from effactor_interpreters.runtime.system.metrics import Metrics  # which needs the extra
 

@@ -139,7 +139,7 @@ class Deliveries:
         seconds = self._plan_attempt(batch)
         if seconds <= 0:
             return batch
-        pause = self.system.loop.create_task(
+        pause: asyncio.Task[bool] = self.system.loop.create_task(
             self.pause(seconds, lambda: self.acknowledge(batch, 0))
         )
         pause.add_done_callback(lambda _: self._wake())

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.streams._join import Late
 from effactor.topics._operations import Publish, Subscribe, Subscribers
-from effactor_interpreters.runtime.actors.finding import nobody, receiver
+from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state import dead_letters
 from effactor_interpreters.runtime.state.cell import Cell
@@ -57,7 +57,7 @@ def _subscribe(operation: Subscribe, fiber: Fiber) -> None:
         if cell is not None:
             topics_of(system).unsubscribe(operation.subscription, cell)
     elif cell is None:
-        raise nobody(system, cast("ActorRef[Any]", ref), operation.subscription)
+        raise no_actor_error(system, cast("ActorRef[Any]", ref), operation.subscription)
     else:
         topics_of(system).subscribe(operation.subscription, cell)
 

@@ -65,11 +65,11 @@ class SQLiteRegistryStore(RegistryStore):
         # other processes.
         self._lock = Lock()
         # What is not written yet: keys, and whether to keep or to forget them.
-        self._late: dict[str, bool] = {}
-        self._catches_up: bool = False
+        self._unwritten: dict[str, bool] = {}
+        self._is_retrying: bool = False  # whether a thread waits for the file to write them
         self._is_closed: bool = False
         self._connection: FileConnection | None = None
-        retry_while_locked(self._opened, LOCK_TIMEOUT)
+        retry_while_locked(self._connect, LOCK_TIMEOUT)
         if self._location != IN_MEMORY:
             self._disconnect()  # a service may create its store at import, and then fork
 
@@ -92,44 +92,45 @@ class SQLiteRegistryStore(RegistryStore):
     def _change(self, key: str, *, kept: bool) -> None:
         refuse_if_inherited(self._location)  # first, because the lock may be inherited, too
         with self._lock:
-            self._late[key] = kept
-            if self._catches_up:
+            self._unwritten[key] = kept
+            if self._is_retrying:
                 return
             try:
                 self._write()
             except sqlite3.OperationalError as error:
                 if not is_locked(error):
                     raise
-                self._catches_up = True
-                Thread(target=self._catch_up, daemon=True).start()
+                self._is_retrying = True
+                Thread(target=self._write_when_unlocked, daemon=True).start()
 
     def _write(self) -> None:
         """Write the delayed changes; the caller has the lock."""
-        connection = self._opened()
-        for key, kept in list(self._late.items()):
+        connection = self._connect()
+        for key, kept in list(self._unwritten.items()):
             connection.execute(_PUT if kept else _DELETE, (key,))
-            del self._late[key]
+            del self._unwritten[key]
         connection.check_files()
 
-    def _catch_up(self) -> None:
+    def _write_when_unlocked(self) -> None:
         def write() -> None:
             with self._lock:
                 if not self._is_closed:
                     self._write()
-                self._catches_up = False
+                self._is_retrying = False
 
         try:
             retry_while_locked(write, LOCK_TIMEOUT)
         except (sqlite3.Error, StoreFailed):
-            self._catches_up = False
+            self._is_retrying = False
             _log.exception("%r cannot be written; the next change is a new attempt", self)
 
     def _list(self) -> list[str]:
         with self._lock:
-            written = {row[0]: True for row in self._opened().execute(_LIST)}
-            return sorted(key for key, kept in (written | self._late).items() if kept)
+            is_kept = {key: True for (key,) in self._connect().execute(_LIST)}
+            is_kept.update(self._unwritten)
+            return sorted(key for key, kept in is_kept.items() if kept)
 
-    def _opened(self) -> FileConnection:
+    def _connect(self) -> FileConnection:
         """Return the connection, and open it if need be."""
         if self._is_closed:
             raise RuntimeError(
@@ -161,13 +162,13 @@ class SQLiteRegistryStore(RegistryStore):
             retry_while_locked(self._close, _CLOSE_TIMEOUT)
         except (sqlite3.Error, StoreFailed):
             text = "%r was closed, and its last %d changes were not saved"
-            _log.exception(text, self, len(self._late))
-            self._late.clear()
+            _log.exception(text, self, len(self._unwritten))
+            self._unwritten.clear()
             self._close()
 
     def _close(self) -> None:
         with self._lock:
-            if self._late and not self._is_closed:
+            if self._unwritten and not self._is_closed:
                 self._write()
             self._disconnect()
             self._is_closed = True

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from effactor import programs as ops
 from effactor.programs._stash_and_become import Become, Stash, Unbecome, UnstashAll
 from effactor.programs._timers import CancelTimer, ScheduleOnce
+from effactor_interpreters.fibers.at_once import AtOnce
 from effactor_interpreters.fibers.coordination import COORDINATION
-from effactor_interpreters.fibers.outcomes import SUSPENDED, AtOnce
+from effactor_interpreters.fibers.outcomes import SUSPENDED
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.handler_outcomes import STASHED
+from effactor_interpreters.runtime.system.child_stream import StartChild
 from effactor_interpreters.runtime.system.operations import OPERATIONS
-from effactor_interpreters.runtime.system.orchestration import StartChild
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.choices.token import fingerprint
 

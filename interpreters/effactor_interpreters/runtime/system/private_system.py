@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from typing_extensions import TypeVar, override
 
@@ -50,10 +50,10 @@ class PrivateSystem(System):
         attach_standard_parts(self)
         give_public_side(self)
         self.is_private: bool = True
-        # Refs are equal if path and incarnation are, and users choose names.
+        # Two private actors may have the same path. Their refs differ by the incarnation.
         self.incarnation: int = self._number
         self._root: Cell | None = None
-        self._once = OneForOneStrategy(decider=self._stop)
+        self._root_strategy = OneForOneStrategy(decider=self._decide_to_stop)
 
     async def start(self, actor: Actor[M], name: str | None, how: Props) -> ActorRef[M]:
         """Start the actor; the system ends if that fails."""
@@ -78,13 +78,17 @@ class PrivateSystem(System):
 
     @override
     def number(self, name: str) -> str:
-        return super().number(name) if self._root is not None else f"{name}#p{self._number}"
+        if self._root is None:  # this is the root's name
+            return f"{name}#p{self._number}"
+        return super().number(name)
 
     @override
-    def strategy_for(self, cell: Cell, message: Any) -> SupervisorStrategy:
-        return self._once if cell is self._root else super().strategy_for(cell, message)
+    def strategy_for(self, cell: Cell, message: object) -> SupervisorStrategy:
+        if cell is self._root:
+            return self._root_strategy
+        return super().strategy_for(cell, message)
 
-    def _stop(self, error: BaseException) -> Directive:
+    def _decide_to_stop(self, error: BaseException) -> Directive:
         if self._root is not None:
             self.log.error(_CANNOT_RESTART, self._root.full_path, quoted(error))
         return Directive.STOP

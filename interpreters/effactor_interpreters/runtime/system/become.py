@@ -1,0 +1,56 @@
+"""`become` and `unbecome`: an actor changes its handlers, in a coroutine or in a program."""
+
+from __future__ import annotations
+
+import types
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor.actors._actor import Actor
+from effactor.actors._behavior_builder import becoming, names_of
+from effactor.programs._stash_and_become import Become, Unbecome
+from effactor_interpreters.runtime.state.runs import actor_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+def become(cell: Cell, handlers: tuple[Callable[[Any], Any], ...]) -> None:
+    """Let *handlers*, which are checked, take the messages of an actor, from the next one on.
+
+    Without any, those of its class take them again.
+
+    Raises:
+        RuntimeError: If one is a method of another actor.
+    """
+    for handler in handlers:
+        instance = handler.__self__ if isinstance(handler, types.MethodType) else None
+        if isinstance(instance, Actor) and instance is not cell.actor:
+            raise RuntimeError(
+                f"become: {names_of((handler,))[0]} is not a method of {cell.full_path}; an actor "
+                "can become only its own methods, as in become(self.method)"
+            )
+    of_class = type(cell.actor).__effactor_behavior__
+    cell.behavior = becoming(of_class, cell.actor, handlers) if handlers else of_class
+
+
+def _actor_of(fiber: Fiber, what: str) -> Cell:
+    instead = f"has no handlers; return {what}(...) from a handler of the actor that must change"
+    return actor_of(fiber, what, instead)
+
+
+def _become(operation: Become, fiber: Fiber) -> None:
+    become(_actor_of(fiber, "become"), operation.handlers)
+
+
+def _unbecome(_operation: Unbecome, fiber: Fiber) -> None:
+    become(_actor_of(fiber, "unbecome"), ())
+
+
+BECOMING: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
+    Become: _become,
+    Unbecome: _unbecome,
+}
+"""What the operations do."""

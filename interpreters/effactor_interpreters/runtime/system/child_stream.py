@@ -1,0 +1,158 @@
+"""`context.stream` with the class of an actor: an ephemeral child that lives for one stream."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, cast, final
+
+from typing_extensions import override
+
+from effactor.actors._ref import ActorRef, HowToStop, binding_of
+from effactor.errors import AskTimeout
+from effactor.programs._operation import Operation
+from effactor.programs._program import Always, FlatMap, Program, Pure
+from effactor.programs._resources import Ensure
+from effactor.programs._spawn_stop_join import Join, Stop
+from effactor.programs._structure import function_name
+from effactor.streams._iterated import Iterated
+from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
+from effactor_interpreters.runtime.asking.reply_consumers import (
+    Iterated,
+    ReplyStream,
+    on_its_thread,
+)
+from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.system.run_free import run_as_actor
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._actor import Actor
+    from effactor.programs._sending import AskEphemeral
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.cell import Cell
+
+
+@final
+class StartChild(Operation[None, Any]):
+    """Start the ephemeral child of a stream; a start that fails is a failure."""
+
+    __slots__ = ("actor", "ask", "ref")
+
+    def __init__(self, ask: AskEphemeral[Any, Any]) -> None:
+        self.actor: Callable[[], Actor[Any]] = ask.actor
+        self.ask: AskEphemeral[Any, Any] = ask  # which is sent after the start
+        self.ref: ActorRef[Any] | None = None  # from when it is made
+
+    @override
+    def describe(self) -> str:
+        return f"spawn {function_name(self.actor)} for one message"
+
+
+def start_child(operation: StartChild, fiber: Fiber) -> object:
+    """Perform the operation `StartChild`."""
+    ask = operation.ask
+    cell = create_ephemeral(fiber.owner, ask.actor, ask.name, ask.message)
+    operation.ref = cell.ref
+    if not cell.starting:
+        return None
+    return start_ephemeral(fiber, cell, ask.message, ask.time_limit)
+
+
+class ChildStream(Iterated[Any]):
+    """The items that an ephemeral child yields for one message.
+
+    The child starts when the first item is asked for. It has stopped when the last item was
+    taken, when an error is raised, and when `aclose` or `async with` is over; leaving the
+    loop by `break` stops it at once, without waiting for its end.
+    """
+
+    def __init__(self, cell: Cell, ask: AskEphemeral[Any, Any], ahead: int) -> None:
+        super().__init__()
+        self._parent = cell
+        self._start_child = StartChild(ask)
+        self._ahead = ahead  # how many items its handler may be ahead
+        self._items: ReplyStream | None = None  # once the child has started
+        self._is_starting = False
+        self._is_over = False
+        self._is_abandoned = False  # whether the loop was left, which has stopped the child
+
+    @override
+    async def __anext__(self) -> Any:
+        """Wait for the next item.
+
+        Raises:
+            AskFailed: Or what the handler raised, after the items that came before.
+            RuntimeError: If another task is starting the child.
+        """
+        if self._is_over:
+            raise StopAsyncIteration
+        try:
+            items = self._items
+            if items is None:
+                items = await self._start()
+            return await items.__anext__()
+        except StopAsyncIteration:
+            await self._end("graceful")
+            raise
+        except Exception as error:
+            # After what it has raised the child may be ending by itself: its on_stopped must
+            # not be cut short.
+            await self._end("now" if self._is_interrupted(error) else "graceful")
+            raise
+        except BaseException:  # a cancellation
+            await self._end("now")
+            raise
+
+    def _is_interrupted(self, error: Exception) -> bool:
+        """Tell whether the consumer has ended the wait, as by a timeout, and not the child."""
+        if self._items is None:
+            return type(error) is AskTimeout
+        return self._items.is_left
+
+    async def _start(self) -> ReplyStream:
+        if self._is_starting:
+            raise RuntimeError(
+                "context.stream: the child is still starting; share the stream after its first item"
+            )
+        self._is_starting = True
+        start = self._start_child
+        # If this is interrupted, `_end` stops the child.
+        await run_as_actor(self._parent, start)
+        assert start.ref is not None  # or the start had raised
+        ask = start.ask
+        items = binding_of(start.ref).ask_stream(
+            ask.message, ask.time_limit, self._ahead, ask.options
+        )
+        self._items = cast("ReplyStream", items)
+        return self._items
+
+    @override
+    async def aclose(self) -> None:
+        """Leave the stream; the child is interrupted at once, and has stopped after this."""
+        await self._end("now")
+
+    async def _end(self, mode: HowToStop) -> None:
+        self._is_over = True
+        if mode == "now" and self._items is not None:
+            self._items.close()
+        child = self._start_child.ref
+        if child is not None:
+            # A finalizer: a program that is cancelled meanwhile still waits for the child's end.
+            ending: Program[Any] = Join(child)
+            if not self._is_abandoned:
+                ending = FlatMap(Stop(child, mode), Always(Join(child)))
+            await run_as_actor(self._parent, Ensure(Pure(None), ending))
+
+    @override
+    def _forgotten(self) -> None:
+        """Stop the child if it still runs, from any thread."""
+        child = self._start_child.ref
+        if (
+            self._is_over
+            or self._is_abandoned
+            or child is None
+            or self._parent.system.loop.is_closed()
+        ):
+            return
+        self._is_abandoned = True  # a second time it would cut short how the child ends
+        on_its_thread(self._parent.system, stop_cell, binding_of(child), "now")
