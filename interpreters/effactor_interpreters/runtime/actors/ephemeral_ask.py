@@ -58,7 +58,7 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor_interpreters.fibers.fiber import FiberDeadline
     from effactor_interpreters.runtime.state.replies import Link
-    from effactor_interpreters.runtime.state.runs import ProgramRun
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
 
 
@@ -90,7 +90,8 @@ def messages_for(system: System, target: object, inputs: Iterable[object]) -> It
     if isinstance(target, str):
         target = ActorRef.at(target)
     if isinstance(target, ActorRef):
-        cell = system.find(cast("ActorRef[Any]", target))
+        ref: ActorRef[Any] = target  # pyright: ignore[reportUnknownVariableType] - of any messages
+        cell = system.find(ref)
         kind = None if cell is None else type(cell.actor)
     elif not isinstance(target, type):
         return map(PlainInput, inputs)
@@ -99,7 +100,7 @@ def messages_for(system: System, target: object, inputs: Iterable[object]) -> It
 
 
 def create_ephemeral(
-    owner: Cell | ProgramRun, actor: Callable[[], Any], name: str | None, message: object
+    owner: Sender, actor: Callable[[], Any], name: str | None, message: object
 ) -> Cell:
     """Make an ephemeral actor for a message: a child of *owner*, unless that is a run.
 
@@ -114,9 +115,7 @@ def create_ephemeral(
     return cell
 
 
-def _create(
-    owner: Cell | ProgramRun, actor: Callable[[], Any], name: str | None, message: object
-) -> Cell:
+def _create(owner: Sender, actor: Callable[[], Any], name: str | None, message: object) -> Cell:
     parent = owner.front if isinstance(owner, Cell) else None
     try:
         return create(owner.system, parent, actor, name)
@@ -171,7 +170,7 @@ class EphemeralAsk(Fiber):
     def __init__(
         self,
         node: AskEphemeral[Any, Any],
-        owner: Cell | ProgramRun,
+        owner: Sender,
         asker: Fiber | None,
         parent: Fiber | None,
         cell: Cell | None = None,
@@ -324,7 +323,7 @@ class EphemeralAsk(Fiber):
         return (self,)
 
     def link(self) -> Link | None:
-        """Return the ask without whose reply it can never go on, if there is one."""
+        """Return the ask without whose reply it can never continue, if there is one."""
         return self.pending.link() if isinstance(self.pending, replies.FiberWait) else None
 
     def describe(self) -> str:
@@ -356,7 +355,7 @@ def ask_ephemeral(node: AskEphemeral[Any, Any], fiber: Fiber) -> object:
 
 def ask_at_once(
     node: AskEphemeral[Any, Any],
-    owner: Cell | ProgramRun,
+    owner: Sender,
     asker: Fiber | None,
     parent: Fiber | None,
 ) -> object:

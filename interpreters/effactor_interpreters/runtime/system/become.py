@@ -41,11 +41,11 @@ def _actor_of(fiber: Fiber, what: str) -> Cell:
     return actor_of(fiber, what, instead)
 
 
-def _become(operation: Become, fiber: Fiber) -> None:
+def _become(operation: Become[Any], fiber: Fiber) -> None:
     become(_actor_of(fiber, "become"), operation.handlers)
 
 
-def _unbecome(_operation: Unbecome, fiber: Fiber) -> None:
+def _unbecome(_operation: Unbecome[Any], fiber: Fiber) -> None:
     become(_actor_of(fiber, "unbecome"), ())
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from effactor._arguments import count, waiting_time
 from effactor._quoting import quoted
@@ -30,6 +30,7 @@ from effactor_interpreters.runtime.system.run_free import run_as_actor
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
+    from types import CoroutineType
 
     from effactor.actors._envelope import SendOptions
     from effactor.actors._ref import ReplyIterator
@@ -124,9 +125,17 @@ def check_makes_actor(where: str, target: object) -> None:
         )
 
 
+def _is_existing_actor(target: object) -> bool:
+    return isinstance(target, str | ActorRef)
+
+
+def _is_awaitable(value: object) -> bool:
+    return isinstance(value, Awaitable)
+
+
 def _not_one_list_error(where: str, given: tuple[object, ...]) -> TypeError:
     for argument in given:
-        if isinstance(argument, Awaitable):
+        if _is_awaitable(argument):
             return _not_a_pair_error(where, argument)
     return TypeError(
         f"{where}: asks must be one list of pairs, got {len(given)} arguments; write "
@@ -136,9 +145,9 @@ def _not_one_list_error(where: str, given: tuple[object, ...]) -> TypeError:
 
 def _not_a_pair_error(where: str, given: object) -> TypeError:
     hint = ""
-    if isinstance(given, Awaitable):
+    if _is_awaitable(given):
         hint = "; write (target, message) instead of target.ask(message)"
-    elif isinstance(given, ActorRef):
+    elif issubclass(type(given), ActorRef):
         hint = "; write [(target, message)]"
     return TypeError(
         f"{where}: each ask must be a pair (target, message), got {quoted(given)}{hint}"
@@ -167,7 +176,7 @@ class _AskBuilder:
     def all(self, asks: object) -> tuple[Program[Any, Any], ...]:
         """Return the programs of pairs of a target and a message."""
         programs: list[Program[Any, Any]] = []
-        if isinstance(asks, Awaitable):
+        if _is_awaitable(asks):
             raise _not_a_pair_error(self._where, asks)
         for pair in collected(self._where, "asks", asks):
             match pair:
@@ -184,8 +193,7 @@ class _AskBuilder:
         options = self.options
         if type(target) is type and name is None:  # the usual case, which needs no checks
             return AskEphemeral(target, message, timeout, options)
-        is_existing_actor = isinstance(target, str | ActorRef)
-        if not is_existing_actor:
+        if not _is_existing_actor(target):
             check_makes_actor(where, target)
             check_spawn(where, target, name)
             return AskEphemeral(target, message, timeout, options, name)
@@ -203,7 +211,7 @@ class _AskBuilder:
         """Run a program of the asks as an actor."""
         running = run_as_actor(cell, program)
         # Python's warning about a missing `await` shows this name.
-        running.__qualname__ = f"ActorContext.{self._where}"
+        cast("CoroutineType[Any, Any, Any]", running).__qualname__ = f"ActorContext.{self._where}"
         return running
 
 

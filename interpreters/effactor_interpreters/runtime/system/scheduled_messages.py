@@ -19,7 +19,7 @@ from effactor_interpreters.runtime.actors.finding import known_cell, tell_from_t
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, because_of, envelope_of
 from effactor_interpreters.runtime.state.loop_checks import check_here
-from effactor_interpreters.runtime.state.runs import ProgramRun, acting
+from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.current_task import Steps
 
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 def tell_after_delay(
     operation: ScheduleOnce[Any],
     timer: object,
-    sender: Cell | ProgramRun,
+    sender: Sender,
     envelope: MessageEnvelope | None,
 ) -> None:
     """Tell a message later, because of the one in *envelope*, unless *timer* is removed."""

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.runs import Sender
 
 
 def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
@@ -100,7 +101,7 @@ def _take_item(stream: StreamedReply) -> Maybe[object]:
 
 def _consumer(fiber: Fiber) -> Party | None:
     """Return who consumes a stream, for the search for deadlocks. A branch counts as nobody."""
-    owner: Cell | ProgramRun = fiber.owner
+    owner: Sender = fiber.owner
     if fiber.parent is not None:
         return None
     return outsider(owner.system, owner) if isinstance(owner, ProgramRun) else owner
