@@ -16,7 +16,6 @@ from effactor.programs._structure import function_name
 from effactor.streams._iterated import Iterated
 from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
 from effactor_interpreters.runtime.asking.reply_consumers import (
-    Iterated,
     ReplyStream,
     on_its_thread,
 )

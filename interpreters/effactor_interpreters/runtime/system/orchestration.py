@@ -30,7 +30,6 @@ from effactor_interpreters.runtime.system.run_free import run_as_actor
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
-    from types import CoroutineType
 
     from effactor.actors._envelope import SendOptions
     from effactor.actors._ref import ReplyIterator
@@ -205,13 +204,13 @@ class _AskBuilder:
         is_path: bool = isinstance(target, str)
         if is_path:
             return FlatMap(Lookup(target), lambda ref: Ask(ref, message, timeout, options))
-        return Ask(target, message, timeout, options)
+        return Ask(cast("ActorRef[Any]", target), message, timeout, options)
 
     def run(self, cell: Cell, program: Program[Any, Any]) -> Coroutine[Any, Any, Any]:
         """Run a program of the asks as an actor."""
         running = run_as_actor(cell, program)
-        # Python's warning about a missing `await` shows this name.
-        cast("CoroutineType[Any, Any, Any]", running).__qualname__ = f"ActorContext.{self._where}"
+        # Python's warning about a missing `await` shows this name. mypy does not know it.
+        cast("Any", running).__qualname__ = f"ActorContext.{self._where}"
         return running
 
 
