@@ -18,7 +18,7 @@ from typing import Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
 from typing_extensions import TypeVar
 
 from effactor.agents._task import TaskResult
-from effactor_interpreters.runtime.interface.handler_support import HandledMessage, Outlet
+from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
 
 Out_co = TypeVar("Out_co", covariant=True, default=Any)
 
@@ -90,7 +90,7 @@ _make: Final = tuple[Any, ...].__new__
 """Makes a named tuple of its fields, in half the time that its class needs to sort them out."""
 
 
-Followed: TypeAlias = HandledMessage["TaskSpan"]
+Followed: TypeAlias = MessageInHandler["TaskSpan"]
 """The message of a task. Its trail is the span of the task that caused it, if that is followed."""
 
 

@@ -20,7 +20,7 @@ from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.streams._iterated import ForLoop, Iterated
 from effactor_interpreters.runtime.interface.ephemeral_actor import EphemeralActor
-from effactor_interpreters.runtime.interface.services import Cancellable, Services
+from effactor_interpreters.runtime.interface.services import ScheduledCall, Services
 
 _END: Any = object()
 
@@ -49,7 +49,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         super().__init__()
         self.run_id: str = self._task.id or ""
         self._actor = EphemeralActor(self._services.actor_system, self.run_id)
-        self._timer: Cancellable | None = None
+        self._timer: ScheduledCall | None = None
         self._result: TaskResult[Out_co] | None = None
         self._aborted = False
         self._late = False

@@ -296,9 +296,9 @@ CALLS: list[Use] = [
     (lambda s, r: s.spawn(Echo, concurrency=0), ValueError, ("spawn: concurrency", "0")),
     (lambda s, r: s.spawn(Echo, concurrency=1.5), TypeError, ("spawn: concurrency", "1.5")),
     (
-        lambda s, r: s.spawn(Echo, mail_box=5),
+        lambda s, r: s.spawn(Echo, mailbocks=5),
         TypeError,
-        ("spawn: unknown option 'mail_box'", "mailbox, middlewares"),
+        ("spawn: unknown option 'mailbocks'", "mailbox, middlewares"),
     ),
     (lambda s, r: an_echo().start(5), TypeError, ("start: name", "5")),
     (lambda s, r: an_echo().start(foo=5), TypeError, ("start: unknown option 'foo'",)),

@@ -19,6 +19,8 @@ EXCEPTIONS: Final = {
     "Subscription": "effactor/compat/autogen/_ids.py",
     # The public class is the user's handle of the engine's class of the same name.
     "Fiber": "effactor/programs/_fork_and_join.py",
+    # `worlds()` for Hypothesis draws this; the runtime's `World` is what it simulates.
+    "World": "interpreters/effactor_interpreters/testing/hypothesis_worlds.py",
 }
 """Public classes that may share their name with one other class, each with its file."""
 

@@ -38,6 +38,7 @@ EXEMPT = (
     "tests/seeds/*.txt",  # quotes other projects
     "docs/examples/research/corpus/*",
     "tests/durable/journals/*",  # written by earlier versions
+    "tests/support/released_runs.py",  # the ids of the runs in those journals
     "docs/_search/terms.toml",  # what readers type into the search
     "tests/docs/questions.toml",
     "CHANGELOG.md",  # lists the old names

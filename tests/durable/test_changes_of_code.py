@@ -65,7 +65,7 @@ def note(**options: Any) -> Program[Any, Any]:
 
 
 def sending_email(*fields: Any) -> Program[bool]:
-    return free_call(bool, make_dataclass("Mail", ["to", *fields])("ada"))
+    return free_call(bool, make_dataclass("Email", ["to", *fields])("ada"))
 
 
 def fails(_: object) -> Program[Any]:

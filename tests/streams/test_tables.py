@@ -203,7 +203,7 @@ def test_tables_equal_a_recount_of_all_events(
                     following[part] += 1
         restored = Process()
         await restored.tables.restore(Services(system))
-        dead_letters = {letter.message for letter in system.dead_letters}
+        dead_letters = {dead_letter.message for dead_letter in system.dead_letters}
         return [process.values() for process in (*processes, restored)], dead_letters
 
     values, dead_letters = run_with(world, body, encode=encode)
@@ -401,7 +401,7 @@ def test_changes_in_place_keep_no_closed_window_and_say_who_is_late(world: World
         changelog = topic("bank-x-windows-changelog", object)
         entries = (await Services(system).groups.broker.latest(changelog)).values()
         values = [json.loads(it.data)["value"] for it in entries if it.type_name.endswith("Entry")]
-        return values, [letter.message.time for letter in system.dead_letters]
+        return values, [dead_letter.message.time for dead_letter in system.dead_letters]
 
     assert run_with(world, body) == ([[20]], [5])
 

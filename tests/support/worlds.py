@@ -179,7 +179,17 @@ class Placed(Simulated):
             system: System, parent: Any, factory: Any, name: Any, how: Props = DEFAULT, **more: Any
         ) -> Any:
             declared = getattr(factory, "__effactor_props__", DEFAULT)
-            if system in systems and how.over(declared).dispatcher is None:
+            # Only `system.spawn` passes `check` for an actor without a parent. Its simple actors
+            # stay at home, so that the others have somebody there to talk to.
+            stays_at_home = (
+                parent is None
+                and "check" in more
+                and how is DEFAULT
+                and type(factory) is type
+                and getattr(getattr(factory, "__effactor_behavior__", None), "is_simple", False)
+                and not (system.observed or system.traced)
+            )
+            if system in systems and not stays_at_home and how.over(declared).dispatcher is None:
                 how = replace(how, dispatcher="process")
             return create(system, parent, factory, name, how, **more)
 

@@ -132,7 +132,7 @@ async def live(system: ActorSystem) -> None:
 
 
 @dataclass(frozen=True)
-class Mail(Effect[None]):
+class Email(Effect[None]):
     to: str
 
 
@@ -145,7 +145,7 @@ def on_clock(effect: Clock) -> float:
     return 1.0
 
 
-def on_mail(effect: Mail) -> Program[None, Declined]:
+def on_email(effect: Email) -> Program[None, Declined]:
     return fail(Declined())
 
 
@@ -166,7 +166,7 @@ assert_type(
 )
 # A handler for an effect that the program never performs does no harm.
 assert_type(
-    handle(on(Sql)(on_sql), on(Llm)(on_llm), on(Mail)(on_mail))(both),
+    handle(on(Sql)(on_sql), on(Llm)(on_llm), on(Email)(on_email))(both),
     Program[str, AskFailed | Declined],
 )
 
@@ -175,10 +175,10 @@ assert_type(
     handle(on(Sql)(on_sql), on(Llm)(on_llm_by_sql))(both), Program[str, AskFailed | NoStock, Sql]
 )
 assert_type(
-    handle(on(Mail)(on_mail), on(Llm)(on_llm_by_sql)),
-    Handling[Mail | Llm, Declined | NoStock, Sql],
+    handle(on(Email)(on_email), on(Llm)(on_llm_by_sql)),
+    Handling[Email | Llm, Declined | NoStock, Sql],
 )
-assert_type(handle(on(Mail)(on_mail), on(Llm)(on_llm)), Handling[Mail | Llm, Declined])
+assert_type(handle(on(Email)(on_email), on(Llm)(on_llm)), Handling[Email | Llm, Declined])
 assert_type(handle(on(Flag)(on_flag_by_clock), on(Sql)(on_sql)), Handling[Flag | Sql, Never, Clock])
 assert_type(
     handle(on(Flag)(on_flag_by_clock), on(Llm)(on_llm_by_sql)),
@@ -189,10 +189,10 @@ assert_type(
         on(Sql)(on_sql),
         on(Llm)(on_llm_by_sql),
         on(Clock)(on_clock),
-        on(Mail)(on_mail),
+        on(Email)(on_email),
         on(Flag)(on_flag_by_clock),
     ),
-    Handling[Sql | Llm | Clock | Mail | Flag, NoStock | Declined, Sql | Clock],
+    Handling[Sql | Llm | Clock | Email | Flag, NoStock | Declined, Sql | Clock],
 )
 assert_type(
     handle(handle(on(Sql)(on_sql), on(Llm)(on_llm)), on(Clock)(on_clock))(three),
@@ -201,23 +201,24 @@ assert_type(
 
 
 @program
-def five_effects() -> Do[None, AskFailed, Sql | Llm | Clock | Mail | Flag]:
+def five_effects() -> Do[None, AskFailed, Sql | Llm | Clock | Email | Flag]:
     yield from three
-    yield from perform(Mail("ada"))
+    yield from perform(Email("ada"))
     yield from perform(Flag("new"))
 
 
 many = five_effects()
-assert_type(many, Program[None, AskFailed, Sql | Llm | Clock | Mail | Flag])
-four = handle(on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Mail)(on_mail))
-assert_type(four, Handling[Sql | Llm | Clock | Mail, Declined])
+assert_type(many, Program[None, AskFailed, Sql | Llm | Clock | Email | Flag])
+four = handle(on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Email)(on_email))
+assert_type(four, Handling[Sql | Llm | Clock | Email, Declined])
 assert_type(four(many), Program[None, AskFailed | Declined, Flag])
 # Three are left: pyright is exact, mypy when it knows what to expect.
 two_handled = handle(on(Sql)(on_sql), on(Llm)(on_llm))
-assert_type(two_handled(many), Program[None, AskFailed, Clock | Mail | Flag])  # type: ignore[assert-type]
-some: Program[None, AskFailed, Clock | Mail | Flag] = two_handled(many)
+assert_type(two_handled(many), Program[None, AskFailed, Clock | Email | Flag])  # type: ignore[assert-type]
+some: Program[None, AskFailed, Clock | Email | Flag] = two_handled(many)
 assert_type(
-    handle(on(Clock)(on_clock), on(Mail)(on_mail))(some), Program[None, AskFailed | Declined, Flag]
+    handle(on(Clock)(on_clock), on(Email)(on_email))(some),
+    Program[None, AskFailed | Declined, Flag],
 )
 
 
@@ -234,20 +235,20 @@ class Two(Effect[int]):
 on_flag = on(Flag)(lambda _: True)
 on_one = on(One)(lambda _: 1)
 six = handle(
-    on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Mail)(on_mail), on_flag, on_one
+    on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Email)(on_email), on_flag, on_one
 )
 assert_type(six(many), Program[None, AskFailed | Declined])
 # Of six and more pyright knows the effects; mypy takes them to be all, but not of groups.
-assert_type(six, Handling[Sql | Llm | Clock | Mail | Flag | One, Declined])  # type: ignore[assert-type]
+assert_type(six, Handling[Sql | Llm | Clock | Email | Flag | One, Declined])  # type: ignore[assert-type]
 run_free(six(perform(Two())))  # pyright: ignore[reportArgumentType]
 fewer: Handling[Sql, Declined] = handle(
-    on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Mail)(on_mail), on_flag, on_one
+    on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock), on(Email)(on_email), on_flag, on_one
 )
 groups = handle(
     handle(on(Sql)(on_sql), on(Llm)(on_llm), on(Clock)(on_clock)),
-    handle(on(Mail)(on_mail), on_flag, on_one),
+    handle(on(Email)(on_email), on_flag, on_one),
 )
-assert_type(groups, Handling[Sql | Llm | Clock | Mail | Flag | One, Declined])
+assert_type(groups, Handling[Sql | Llm | Clock | Email | Flag | One, Declined])
 
 on(Sql)(wrong_answer)  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
 on(Get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

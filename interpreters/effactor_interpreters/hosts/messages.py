@@ -21,9 +21,9 @@ from effactor_interpreters.hosts.calls import Answer, CallLink, Outcome, Pending
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.finding import missing
 from effactor_interpreters.runtime.asking.streamed_reply import produce
-from effactor_interpreters.runtime.lifecycle import stopping
+from effactor_interpreters.runtime.lifecycle import stop_requests
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
@@ -315,6 +315,6 @@ class CellProxy(RemoteCell):
         return self.extras_if_made
 
     def _ended(self, outcome: Outcome, reason: Any) -> None:
-        stopping.close(self, reason if outcome == "value" else "was lost with its host")
+        stop_requests.close(self, reason if outcome == "value" else "was lost with its host")
         self.halt()
-        stopping.notify_of_end(self)
+        stop_requests.notify_of_end(self)

@@ -12,9 +12,9 @@ from effactor_interpreters.brokers.redis.client import decode
 from effactor_interpreters.remote.encoding import RequestHeader, codec_of, write_error, write_reply
 from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import missing
-from effactor_interpreters.runtime.lifecycle.instance import activation_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
-from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
+from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
 from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer

@@ -31,7 +31,7 @@ from effactor_interpreters.brokers.redis.client import pairs
 from effactor_interpreters.remote.actors import RemoteActors
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.activation import Activation, activations_of, forward
-from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
 from effactor_interpreters.runtime.state.envelope import reply_or_delivery
 from effactor_interpreters.runtime.state.replies import handler_failed
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of

@@ -78,7 +78,7 @@ async def test_a_program_with_the_names_and_keywords_of_autogen_runs() -> None:
     )
     await runtime.remove_subscription(id="1")
     runtime.start()
-    topics = ["default", "inbound", "new", "air.mail"]
+    topics = ["default", "inbound", "new", "air.cargo"]
     for weight, name in enumerate([*topics, "old"]):
         await runtime.publish_message(Parcel(weight), topic_id=TopicId(type=name, source="oslo"))
     await runtime.stop_when_idle()

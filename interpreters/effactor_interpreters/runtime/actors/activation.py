@@ -32,7 +32,7 @@ from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
+from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
 from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
 from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED, Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item

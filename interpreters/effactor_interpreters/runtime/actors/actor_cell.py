@@ -48,7 +48,12 @@ from effactor_interpreters.runtime.handling.slow_handlers import timed_program
 from effactor_interpreters.runtime.handling.task_fallback import process_in_task
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import start_grace_period
 from effactor_interpreters.runtime.lifecycle.join import join
-from effactor_interpreters.runtime.lifecycle.stopping import close, stop_cell, stop_idle, stopped
+from effactor_interpreters.runtime.lifecycle.stop_requests import (
+    close,
+    stop_cell,
+    stop_idle,
+    stopped,
+)
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
 from effactor_interpreters.runtime.state.handler_outcomes import (

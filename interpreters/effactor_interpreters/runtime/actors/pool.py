@@ -1,4 +1,7 @@
-"""Pools: several worker actors that take their messages from one mailbox."""
+"""Pools: several worker actors that take their messages from one mailbox.
+
+Which worker gets the next message is decided in `router.py`.
+"""
 
 from __future__ import annotations
 

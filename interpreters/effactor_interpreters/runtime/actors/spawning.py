@@ -22,10 +22,10 @@ from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.lifecycle.instance import new_instance
 from effactor_interpreters.runtime.lifecycle.join import join
+from effactor_interpreters.runtime.lifecycle.start_and_stop import new_instance
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.lifecycle.stopping import close, stopped
+from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
 from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question

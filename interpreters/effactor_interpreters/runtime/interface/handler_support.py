@@ -44,7 +44,7 @@ class Outlet(Protocol):
         ...
 
 
-class HandledMessage(Protocol[Trail]):
+class MessageInHandler(Protocol[Trail]):
     """What comes with the message that is being handled.
 
     Attributes:
@@ -76,7 +76,7 @@ class HandlerSupport(Protocol):
         """Return a name that no other task of the system has."""
         ...
 
-    def current_envelope(self) -> HandledMessage[Any] | None:
+    def current_envelope(self) -> MessageInHandler[Any] | None:
         """Return what comes with the message; it may be None if that has no stream or trail."""
 
     def threaded(self, method: Callable[..., Any], /) -> Callable[[Any], Any] | None:

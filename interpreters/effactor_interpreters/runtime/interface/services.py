@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 
-class Cancellable(Protocol):
+class ScheduledCall(Protocol):
     """A call that has been scheduled."""
 
     def cancel(self) -> None:
@@ -121,7 +121,7 @@ class Services:
         """The quickest function that returns the seconds of the event loop; after `bind`."""
         return self._system.time
 
-    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> Cancellable:
+    def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> ScheduledCall:
         """Call a function after some time; *what* names the timer in reports of the simulator."""
         return self._system.world.call_later(seconds, callback, what)
 

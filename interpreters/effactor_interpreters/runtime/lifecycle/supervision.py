@@ -21,7 +21,7 @@ from effactor.actors._supervision import (
 )
 from effactor.errors import StoreFailed, is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
-from effactor_interpreters.runtime.lifecycle import instance, restart
+from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restarts import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
@@ -92,7 +92,7 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
         except BaseException as strategy_error:  # the strategy is the user's code
             cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
             reason = f"its supervisor strategy failed: {quoted(strategy_error)}"
-            yield from instance.terminate(cell, reason, "now")
+            yield from start_and_stop.terminate(cell, reason, "now")
             return
         if verdict.directive is Directive.RESUME:
             return
@@ -101,7 +101,7 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
             return
         if verdict.directive is Directive.STOP:
             _stop_siblings(cell, verdict)
-            yield from instance.terminate(cell, verdict.reason, "now")
+            yield from start_and_stop.terminate(cell, verdict.reason, "now")
             return
         _restart_siblings(error, verdict)
         failure = yield from _restart(cell, error, message, verdict.delay, verdict.if_it_fails)
@@ -149,7 +149,7 @@ def _restart(
     elif if_it_fails == "supervise":
         return failure
     else:
-        yield from instance.terminate(cell, f"failed to restart: {quoted(failure)}", "now")
+        yield from start_and_stop.terminate(cell, f"failed to restart: {quoted(failure)}", "now")
     return None
 
 
@@ -159,7 +159,7 @@ def _escalate(cell: Cell, error: BaseException) -> Steps[None]:
     failure = FailureNotice(error, None, instance_of(parent or cell))
     if parent is None:
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
-    yield from instance.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
+    yield from start_and_stop.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
     if parent is not None:
         parent.fail_soon(failure)
 
@@ -186,7 +186,7 @@ def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     if strategy.backoff is not None:
         return "supervise"
     # A virtual actor starts again by itself, and a pool that failed cannot handle a message.
-    if instance.activation_of(cell) is not None or isinstance(cell.actor, PoolFront):
+    if start_and_stop.activation_of(cell) is not None or isinstance(cell.actor, PoolFront):
         return "stop"
     return "wait" if strategy.max_restarts is None else "stop"
 
@@ -286,4 +286,4 @@ def _is_alone(cell: Cell) -> bool:
 
     Virtual actors can leave the memory at any time, so siblings cannot rely on their state.
     """
-    return instance.activation_of(cell) is not None
+    return start_and_stop.activation_of(cell) is not None

@@ -1,9 +1,12 @@
 """Parts: features that attach to a system and keep their own state, such as stores and topics.
 
 A system knows none of its parts by name. It calls the methods of `Part` on each, in the order in
-which they were attached. To add a feature, subclass `Part`, override the methods that it needs,
-and call `system.parts.attach`. A part that wants to hear of messages subscribes to
-`system.events`, as `Metrics` does.
+which they were attached.
+
+To add a feature, subclass `Part`, and override the methods that it needs. Attach it with
+`system_of(actor_system).parts.attach(part)`, or in `attach_standard_parts` if every system is to
+have it. A part that wants to hear of messages subscribes to `events_of(system)`, as `Metrics` does.
+From then on all messages travel in envelopes, and an ask takes more than twice as long.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor.programs._operation import check_spawn
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.lifecycle.stopping import stop_cell
+from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import StopRequest

@@ -21,7 +21,7 @@ from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.actors.finding import nearest
 from effactor_interpreters.runtime.actors.pool import Worker
-from effactor_interpreters.runtime.lifecycle.instance import restore
+from effactor_interpreters.runtime.lifecycle.start_and_stop import restore
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import Callback, reject

@@ -1,6 +1,6 @@
 """`GroupConsumer`: gives the messages of a consumer group to an actor, and acknowledges them.
 
-Each message is an ask, whose timeout is the lease. `deliveries.py` has the rules for attempts,
+Each message is an ask, whose timeout is the lease. `group_retries.py` has the rules for attempts,
 pauses and dead letters.
 """
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.topics.deliveries import Deliveries, MessageAttempts
+    from effactor_interpreters.runtime.topics.group_retries import Deliveries, MessageAttempts
 
 _FULL_MAILBOX_PAUSE: Final = 0.1
 """Seconds until a message is sent again to an actor whose mailbox was full."""

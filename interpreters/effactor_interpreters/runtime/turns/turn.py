@@ -95,7 +95,7 @@ class Pause:
         raise NotImplementedError
 
 
-class Cancellable(Protocol):
+class GraceTimer(Protocol):
     """A timer."""
 
     def cancel(self) -> object:
@@ -129,7 +129,7 @@ class Driver:
         # Whether the handler has asked about them, as `asyncio.timeout` does: then it may end by
         # itself, whatever it waits for.
         self.guarded: bool = False
-        self.grace: Cancellable | None = None  # ends a canceled handler that still runs
+        self.grace: GraceTimer | None = None  # ends a canceled handler that still runs
         self.answer: object = None  # of a request that has ended without a wait
         # Of an ask that began on its sender's stack, and waits.
         self.message: object = None

@@ -1,7 +1,7 @@
 """Start and stop an actor: make its instance, run its hooks, and stop its children.
 
-All that waits runs in the driver of the actor's cell. `stopping.py` has the parts of a stop that
-do not wait, and `restart.py` replaces the instance.
+All that waits runs in the driver of the actor's cell. `stop_requests.py` has the parts of a stop
+that do not wait, and `restart.py` replaces the instance.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.events import SpawnFailed
-from effactor_interpreters.runtime.lifecycle import stopping
+from effactor_interpreters.runtime.lifecycle import stop_requests
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised, is_fatal
@@ -124,7 +124,7 @@ def terminate(cell: Cell, reason: str, mode: HowToStop, *, cleanup: bool = True)
     """
     extras = cell.extras
     cleanup = cleanup and not extras.starting and not extras.instance_over
-    stopping.close(cell, reason)
+    stop_requests.close(cell, reason)
     if cell.own_router is not None:
         yield from cell.own_router.end(mode, reason)
     yield from stop_children(cell, mode)
@@ -136,7 +136,7 @@ def terminate(cell: Cell, reason: str, mode: HowToStop, *, cleanup: bool = True)
     activation = activation_of(cell)
     if activation is not None:
         yield from activation.leaving()
-    stopping.stopped(cell)
+    stop_requests.stopped(cell)
 
 
 def _stop_middlewares(cell: Cell) -> Steps[None]:
@@ -163,15 +163,15 @@ def stop_children(cell: Cell, mode: HowToStop) -> Steps[None]:
     """
     path = cell.full_path
     system = cell.system
-    stopping.stop_children_on_host(cell, mode)
+    stop_requests.stop_children_on_host(cell, mode)
     children = list(reversed(cell.children.values()))
     has_time = mode == "graceful" or system.closing
     in_turn = has_time and not system.stops_together and cell.own_router is None
     for child in children:
         if mode == "graceful":
-            if child.state == STOPPED or stopping.stop_idle(child, path):
+            if child.state == STOPPED or stop_requests.stop_idle(child, path):
                 continue
-            stopping.end_back_off(child)
+            stop_requests.end_back_off(child)
         system.world.deliver(child, StopRequest(mode, path), urgent=mode != "graceful")
         if in_turn:
             yield from _join_child(child)
