@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
@@ -61,6 +61,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor_interpreters.runtime.state.cell import Cell
+
+# Handlers return values of any type, and pyright cannot follow what a driver's coroutine returns.
+# pyright: reportUnknownArgumentType=false
+# pyright: reportUnknownVariableType=false
 
 BATCH: Final = 128
 """Messages of one cell that are handled before other cells get their turn."""
@@ -194,11 +198,12 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             if reply is not None and reply.done() and not isinstance(item, SystemMessage):
                 continue  # its sender has stopped waiting before the handler began
             kind = type(item)
-        message = item  # what errors and supervision are told of
+        message: Any = item  # what errors and supervision are told of
         try:
             if kind is MessageEnvelope:
-                message = item.message
-                answer = yield from receive(item, cell)
+                envelope = cast("MessageEnvelope", item)
+                message = envelope.message
+                answer = yield from receive(envelope, cell)
             elif handler := cell.behavior.every.get(kind):
                 answer = handler(cell.actor, item)
                 if type(answer) is COROUTINE:

@@ -170,7 +170,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
     def queue(self) -> MessageQueue | None:
         """The mailbox of a configured cell; None for other cells, and once it is closed."""
         mailbox: object = self.mailbox
-        return mailbox if type(mailbox) is MessageQueue else None
+        return mailbox if type(mailbox) is MessageQueue else None  # pyright: ignore[reportUnnecessaryComparison] - it poses as a deque
 
     @property
     def declares_for(self) -> Cell | None:
@@ -278,9 +278,9 @@ class Cell(FiberOwner, TurnTaker["System"]):
             mailbox.append(item)
             return
         spare = self.system.mailboxes
-        mailbox = spare.pop() if spare else deque()
-        self.mailbox = mailbox
-        mailbox.append(item)
+        opened: deque[Any] = spare.pop() if spare else deque()
+        opened.append(item)
+        self.mailbox = opened
         if self.state == IDLE:
             self.enqueue()
 

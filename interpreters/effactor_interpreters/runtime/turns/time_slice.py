@@ -86,7 +86,8 @@ class TimeSlice:
             return False  # another loop runs in this thread
         # A handler is no `Future`. It runs in the time of whoever has given its cell the turn.
         if task is not self._asker() and isinstance(task, Future):
-            self._asker = ref(task)  # a task that has ended must not keep its result alive
+            # Weakly: a task that has ended must not keep its result alive.
+            self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
             now = self.clock()
             self._deadline += now - self.now
             self.now = now

@@ -25,7 +25,7 @@ _ANY_NUMBER = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD}
 def scenario_name(scenario: Any) -> str:
     """Name what is simulated; tokens remember a hash of it."""
     if isinstance(scenario, Program):
-        return name_of(scenario)
+        return name_of(scenario)  # pyright: ignore[reportUnknownArgumentType]
     if isinstance(scenario, partial | _Called):
         return scenario_name(scenario.func)
     return str(getattr(scenario, "__name__", type(scenario).__name__))
