@@ -180,6 +180,7 @@ def conclude(cell: Cell, item: Any, reply: Reply | None, answer: object) -> None
 @coroutine
 def batch(cell: Cell, inbox: Any) -> Steps[None]:
     """Handle up to `BATCH` items of *inbox*, a deque or the like, one after another."""
+    driver = cell.driver
     clock = cell.system.time_slice.clock
     deadline = clock() + BATCH_SECONDS
     reply: Reply | None
@@ -190,6 +191,8 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
     for _ in range(BATCH):
         if not inbox:
             return
+        if driver is not None and (driver.guarded or driver.must_cancel) and cell.killed is None:
+            driver.reset()  # an earlier handler's timeout or cancellation is not this one's
         item = inbox.popleft()
         reply = None
         kind = type(item)

@@ -1,7 +1,7 @@
 """The parts of an actor's stop that never wait: the request, closing, and leaving the system.
 
-`stop_cell` sends a `StopRequest`. When the actor takes it, `instance.terminate` calls `close`, runs
-the hooks, and calls `stopped`. `stop_idle` is the shortcut for an actor that has nothing to do.
+`stop_cell` sends a `StopRequest`. When the actor takes it, `terminate` calls `close`, runs the
+hooks, and calls `stopped`. `stop_idle` is the shortcut for an actor that has nothing to do.
 """
 
 from __future__ import annotations
