@@ -108,6 +108,7 @@ _aliases = [
     *("Retracing", "AnAgent", "Names", "Catalogue", "LayerFlow", "Many", "Member", "Runnable"),
     *("StreamItem", "TaskEventType", "Literal", "Asking", "Redact", "Scenario"),
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
+    *("VirtualAskOptions", "VirtualStreamOptions"),
     *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),
     *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]

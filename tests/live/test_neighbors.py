@@ -29,8 +29,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import FrameType
 
+# Only the lines of this thread are counted. For a tell from another one, those are the turns of the
+# loop, whose number depends on the machine. It has a test of its own below.
 OPERATIONS = [
-    operation for table in TABLES for operation in table.operations if not operation.reason
+    operation
+    for table in TABLES
+    for operation in table.operations
+    if not operation.reason and operation.prepare.__name__ != "tell_from_a_thread_and_be_rejected"
 ]
 NEWS = topic("shop.news", int)
 CROWD = 100

@@ -1253,9 +1253,11 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
     async def main() -> int:
         async with ActorSystem() as system:
             ref = await system.spawn(lambda: Hub(Log()), "hub", reentrant=True)
-            naps = [begin(ref.ask(Nap(0.05))) for _ in range(300)]
-            await asyncio.sleep(0.01)
+            naps = [begin(ref.ask(Nap(0.5))) for _ in range(300)]
+            await asyncio.sleep(0)  # all have asked
             cell: Any = system_of(system).cells["/hub"]
+            while cell.mailbox:  # noqa: ASYNC110 - asks for which there was no time begin later
+                await asyncio.sleep(0)
             routees = cell.own_router.routees = Routees(cell.own_router.routees)
             await system.shutdown("after_current")
             await asyncio.gather(*naps)

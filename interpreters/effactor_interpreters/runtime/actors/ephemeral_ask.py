@@ -378,7 +378,7 @@ def ask_at_once(
         return NEEDS_FIBER
     if system.observed or system.traced or system.limits:  # the message needs an envelope
         return NEEDS_FIBER
-    if not system.native or not system.world.inline or len(system.pool) <= RESERVE:
+    if not system.time_slice.is_enabled or len(system.pool) <= RESERVE:
         return NEEDS_FIBER  # no handler may run on this stack
     message = node.message
     if type(message) not in behavior.every:

@@ -77,6 +77,11 @@ class TimeSlice:
         """Send all asks through the run queue from now on."""
         self._thread = None
 
+    @property
+    def is_enabled(self) -> bool:
+        """Whether waiting for a turn of the loop can bring time."""
+        return self._thread is not None
+
     def has_time(self) -> bool:
         """Tell whether an ask may be handled on its sender's stack now."""
         if get_ident() != self._thread:
