@@ -93,7 +93,7 @@ class ActorCell(Cell):
             # The actor must not inherit the key of the step or message that starts it.
             variables.run(current_key.set, None)
         super().__init__(system, parent, variables)
-        self.ref = ActorRef(path, system.incarnation, self)
+        self.ref: ActorRef[Any] = ActorRef(path, system.incarnation, self)
         self.adopt(actor)
 
     # ------------------------------------------------------------ for agents
@@ -233,7 +233,7 @@ class ActorCell(Cell):
             if isinstance(work, GENERATOR):
                 raise _not_a_reply(self, message, work)
             if isinstance(work, Program):
-                self.handling = message
+                self.handling: object = message
                 try:
                     work = yield from self.run_program(work, time_limit)  # pyright: ignore[reportUnknownArgumentType]
                     if self.handling is STASHED:

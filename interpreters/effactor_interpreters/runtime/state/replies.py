@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.runtime.turns.turn import Waiter
 
 
 class WaitReason(str):
@@ -70,14 +71,14 @@ class Wait(Pause):
     __slots__ = ("end", "error", "message", "target", "timer", "value")
 
     def __init__(self, target: Cell | None, message: object) -> None:
-        self.cell = None
+        self.cell: Waiter | None = None
         self.target: Cell | None = target
         self.message: object = message
         self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
         self.value: object = None
         self.error: BaseException | None = None
-        self.finished = False
+        self.finished: bool = False
 
     def done(self) -> bool:
         """Tell whether it is settled."""

@@ -120,7 +120,7 @@ class Driver:
     )
 
     def __init__(self, make: Callable[[Driver], Generator[object, Any, None]]) -> None:
-        self.steps = make(self)
+        self.steps: Generator[object, Any, None] = make(self)
         self.send: Callable[[object], object] = self.steps.send
         self.waiting: Pause | Future[object] | None = None
         self.since: float | None = None  # when the handler began to wait, on the world's clock
