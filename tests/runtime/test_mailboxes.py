@@ -1178,3 +1178,45 @@ async def test_many_producers_of_all_kinds_lose_nothing(system: ActorSystem) -> 
     assert len(done) == 45
     for name in {name for name, _ in done}:
         assert [n for who, n in done if who == name] == list(range(5))
+
+
+class Depot(Shelf):
+    """An inbox at a server: it has room for one message, and its deliveries can fail."""
+
+    def put(self, item: Queued) -> Any:
+        if self.items:
+            return Full.WAIT
+        delivery: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        if item.message == "lost":
+            delivery.set_exception(ConnectionError("out of reach"))
+        else:
+            self.items.append(item)
+            delivery.set_result(None)
+            self.wake()
+        return delivery
+
+
+@pytest.mark.parametrize("last", ["kept", "lost"])
+async def test_a_tell_that_has_waited_for_room_at_a_server_learns_of_its_delivery(
+    last: str,
+) -> None:
+    may_go_on = asyncio.Event()
+    has_begun = asyncio.Event()
+
+    class Slow(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            has_begun.set()
+            await may_go_on.wait()
+
+    async with asyncio.timeout(10), ActorSystem() as system:
+        ref = await system.spawn(Slow, "slow", mailbox=Shelves(Depot()))
+        await ref.tell("handled")
+        await has_begun.wait()
+        await ref.tell("waiting")
+        asyncio.get_running_loop().call_soon(may_go_on.set)
+        if last == "kept":
+            await ref.tell(last)
+        else:
+            with pytest.raises(ConnectionError, match="out of reach"):
+                await ref.tell(last)
+        assert not system.dead_letters

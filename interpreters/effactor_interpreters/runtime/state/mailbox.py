@@ -279,8 +279,7 @@ class MessageQueue:
         elif type(result) is Full:
             self._found_full(envelope, result)
         elif isfuture(result):
-            envelope.remote_delivery = result
-            result.add_done_callback(partial(report_remote_delivery, envelope))
+            _watch_delivery(envelope, result)
         else:
             self._report_dropped(result)
             if result is not envelope:  # an older one has made room for it
@@ -401,10 +400,14 @@ class MessageQueue:
                     continue
                 if type(result) is Full:
                     break
-                if result is not None:
-                    self._report_dropped(result)
-                self._wake()
-                settle(sender.room)
+                if isfuture(result):
+                    envelope.tell_waiter = cast("Waiting | None", sender.room)
+                    _watch_delivery(envelope, result)
+                else:
+                    if result is not None:
+                        self._report_dropped(result)
+                    self._wake()
+                    settle(sender.room)
             self.blocked.popleft()
         if self._barriers:
             self._release_barriers()
@@ -695,6 +698,12 @@ class MessageQueue:
                 emit_dropped(envelope, error)
                 sender.room.set_exception(error)
         return envelopes
+
+
+def _watch_delivery(envelope: MessageEnvelope, delivery: Future[None]) -> None:
+    """Let the sender learn whether the server of an inbox gets its message."""
+    envelope.remote_delivery = delivery
+    delivery.add_done_callback(partial(report_remote_delivery, envelope))
 
 
 def _waits_for_messages(item: object) -> bool:

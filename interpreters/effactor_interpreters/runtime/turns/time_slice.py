@@ -64,7 +64,8 @@ class TimeSlice:
         self._deadline = 0.0
         self._loop: AbstractEventLoop
         self._thread: int | None = None
-        self._asker: Callable[[], object] = object  # returns the task that has asked last
+        # Returns the task that has asked last. Until one has, `object()` matches no task.
+        self._asker: Callable[[], object] = object
         self._awaits_loop = False  # whether the loop has had no turn since the slice began
 
     def enable(self, loop: AbstractEventLoop, clock: Callable[[], float]) -> None:
