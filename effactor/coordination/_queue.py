@@ -104,7 +104,7 @@ class QueueRules(Generic[W]):
         if isinstance(self.items, list):
             heappush(self.items, entry)
         else:
-            insort(self.items, entry)
+            insort(self.items, entry, key=attrgetter("serial"))
 
     def revoke(self, entry: QueueEntry) -> bool:
         """Remove an item, because its `put` was interrupted while it waited."""

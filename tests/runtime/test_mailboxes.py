@@ -1200,20 +1200,20 @@ class Depot(Shelf):
 async def test_a_tell_that_has_waited_for_room_at_a_server_learns_of_its_delivery(
     last: str,
 ) -> None:
-    may_go_on = asyncio.Event()
+    may_continue = asyncio.Event()
     has_begun = asyncio.Event()
 
     class Slow(Actor[str]):
         async def on_receive(self, message: str) -> None:
             has_begun.set()
-            await may_go_on.wait()
+            await may_continue.wait()
 
     async with asyncio.timeout(10), ActorSystem() as system:
         ref = await system.spawn(Slow, "slow", mailbox=Shelves(Depot()))
         await ref.tell("handled")
         await has_begun.wait()
         await ref.tell("waiting")
-        asyncio.get_running_loop().call_soon(may_go_on.set)
+        asyncio.get_running_loop().call_soon(may_continue.set)
         if last == "kept":
             await ref.tell(last)
         else:
