@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, final
+from typing import Any, Final, final
 
 from typing_extensions import override
 
@@ -11,6 +11,9 @@ from effactor._arguments import check_type
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
+
+RESERVED_PREFIX: Final = "\t"
+"""Begins the names of the signals with which durable runs get children's exits and permits."""
 
 
 @final
@@ -45,5 +48,20 @@ def free_signal(name: str) -> Program[Any]:
     Returns:
         A program that returns the value of the signal.
     """
-    check_type("free_signal", "name", name, str, "a string")
+    check_signal_name("free_signal", name)
     return Signal(name)
+
+
+def check_signal_name(where: str, name: str) -> None:
+    """Check that a user may send, or wait for, a signal of this name."""
+    check_type(where, "name", name, str, "a string")
+    if is_reserved(name):
+        raise ValueError(
+            f"{where}: name must not begin with a tab, got {quoted(name)}; such names are "
+            "reserved for child runs and limits"
+        )
+
+
+def is_reserved(name: str) -> bool:
+    """Tell whether a signal is one of those that the durable interpreter sends itself."""
+    return name.startswith(RESERVED_PREFIX)

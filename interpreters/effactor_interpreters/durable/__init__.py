@@ -4,6 +4,7 @@
 - `state_machine` is a run without I/O: `events` go in, and `steps` come out. It gives the
   `requests` of the program their `positions` and `timers`, and `reaction_recorder` compares a
   replay with the journal.
+- `run_programs` builds child runs and limits from `run_steps`, which each engine performs itself.
 - `performer` performs one step in an actor system, `restarts` repairs a failed run, and `checking`
   replays the unfinished runs before a deployment.
 - On SQLite, `sql_driver` connects machine and performer through the `journal`. Its tables are in

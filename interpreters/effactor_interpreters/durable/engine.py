@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 from effactor._quoting import quoted
 from effactor.errors import AskFailed, RunStuck
 from effactor.programs._exits import Died
+from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.performer import LOG, error_of
 
@@ -234,6 +235,6 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
 
 def report_unread(run: str, signals: Sequence[str]) -> None:
     """Warn of the signals, by their names, that an ended run has not received."""
-    if signals:
-        texts = [f"signal {quoted(name)}" for name in signals]
+    texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]
+    if texts:
         LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(texts))

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
+from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.values import from_json
 
 EventKind = Literal[
@@ -21,6 +22,12 @@ EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
 SUCCEEDED: Final = "succeeded"
 FAILED: Final = "failed"
 UNANSWERED: Final = "unanswered"  # an ask that has failed, but may have had its effect
+
+# How the names of the reserved signals, and of the steps of a limit, begin; see `run_steps`.
+EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
+PERMIT_SIGNAL: Final = f"{RESERVED_PREFIX}permit\t"
+PERMIT_STEP: Final = "permit: "
+BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticket is gone
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _END_OF_9999: Final = 253_402_300_799
@@ -38,8 +45,9 @@ class JournalEvent(NamedTuple):
             state in which the run has ended.
         what: A text for readers.
         body: The encoded call, value or exit.
-        detail: For a step, `SUCCEEDED`, `FAILED` or `UNANSWERED`; for a timeout, its `TimeoutRank`;
-            for a restart, the new seed; for the end of a failed run, its `FailurePoint`.
+        detail: For a step, `SUCCEEDED`, `FAILED` or `UNANSWERED`; for the exit of a child, one of
+            the first two; for a timeout, its `TimeoutRank`; for a restart, the new seed; for the
+            end of a failed run, its `FailurePoint`.
         reaction: The encoded `Reaction`.
         is_settled: Whether *reaction* is complete. It is not for an event that no program has got
             past yet: the start, an event at which the run got stuck, or one that a restart has

@@ -22,6 +22,7 @@ from effactor.coordination._semaphore import (
     counted,
 )
 from effactor.programs._exits import FailedWith
+from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import OperationFailed
 
 if TYPE_CHECKING:
@@ -49,11 +50,12 @@ class Contents:
     nothing refers to the handle any more.
     """
 
-    __slots__ = ("_rules", "_signals")
+    __slots__ = ("_rules", "_signals", "limits")
 
     def __init__(self) -> None:
         self._rules: WeakKeyDictionary[CoordinationHandle, Any] = WeakKeyDictionary()
         self._signals: dict[str, Signals] = {}
+        self.limits: Final = Limits()
 
     def __len__(self) -> int:
         """Count the handles that are known."""
