@@ -34,7 +34,7 @@ from zlib import crc32
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor._arguments import count, waiting_time
+from effactor._arguments import Duration, count, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._envelope import Asking, SendOptions, Streaming
@@ -88,7 +88,7 @@ class Binding(Protocol):
     """The connection of a ref to an actor, made by a runtime."""
 
     def ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]: ...
 
     def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None: ...
@@ -98,7 +98,7 @@ class Binding(Protocol):
     ) -> Coroutine[Any, Any, None]: ...
 
     def ask_nowait(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
     ) -> Awaitable[Any]: ...
 
     def ask_stream(
@@ -108,7 +108,7 @@ class Binding(Protocol):
     def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None: ...
 
     def ask_threadsafe(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
     ) -> futures.Future[Any]: ...
 
     def stop(self, mode: HowToStop) -> Coroutine[Any, Any, None]: ...
@@ -228,7 +228,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     async def ask(self, message: M_contra, **how: Unpack[Asking]) -> Any: ...
     async def ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for the reply: `reply = await ref.ask(message)`.
 
@@ -285,7 +285,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def ask_nowait(self, message: M_contra, **how: Unpack[Asking]) -> Awaitable[Any]: ...
     def ask_nowait(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Awaitable[Any]:
         """Send a message without `await` and return a future of its reply.
 
@@ -323,7 +323,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def ask_threadsafe(self, message: M_contra, **how: Unpack[Asking]) -> futures.Future[Any]: ...
     def ask_threadsafe(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> futures.Future[Any]:
         """Send a message from another thread: `ref.ask_threadsafe(message).result()`.
 
@@ -360,7 +360,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self,
         message: Any,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
     ) -> ReplyIterator[Any]:
@@ -380,7 +380,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             An async iterator. It sends the message when the first item is requested. An exception
             of the handler is raised after the earlier items.
         """
-        waiting_time("ask_stream", timeout)
+        timeout = waiting_time("ask_stream", timeout)
         if options is not None:
             arguments.check_options("ask_stream", options)
         ahead = count("ask_stream", "credits", credits)
@@ -390,7 +390,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self,
         message: Any,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
     ) -> Program[programs.Replies[Any, Any], AskFailed]:
@@ -435,7 +435,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def free_ask(self, message: M_contra, **how: Unpack[Asking]) -> Program[Any, AskFailed]: ...
     def free_ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:
         """Return `free_ask(ref, message)`."""
         return sending.free_ask(self, message, timeout=timeout, options=options)

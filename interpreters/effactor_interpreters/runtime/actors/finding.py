@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Never, cast
 
-from effactor._arguments import waiting_time
+from effactor._arguments import Duration, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
@@ -180,7 +180,11 @@ class MissingActor:
     _ref: ActorRef[Any]
 
     async def ask(
-        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
+        self,
+        message: object,
+        *,
+        timeout: Duration | None = None,
+        options: SendOptions | None = None,
     ) -> Never:
         """Fail, because the actor does not exist."""
         waiting_time("ask", timeout)
