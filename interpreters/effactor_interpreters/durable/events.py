@@ -101,6 +101,9 @@ class Reaction:
             listed at all.
         cancelled: The positions of earlier entries that the program no longer waits for.
         received: For the position of each wait that has got a signal, the number of that event.
+        converted: For the position of such a wait, the encoded value that its type has made of the
+            signal, if that is another one.
+        set_aside: For the number of each signal that did not fit the type of its wait, the reason.
         patches: The names for which `free_patched` has first answered True.
         seeds: For the draws directly before a position, the seed that a restart has given them.
         has_ended: Whether the program has ended.
@@ -111,6 +114,8 @@ class Reaction:
     begun: dict[str, JournalEntry] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     cancelled: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    converted: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
@@ -122,6 +127,8 @@ class Reaction:
             "begun": [_without_empty(entry) for entry in self.begun.values()],
             "cancelled": self.cancelled,
             "received": self.received,
+            "converted": self.converted,
+            "set_aside": self.set_aside,
             "patches": self.patches,
             "seeds": self.seeds,
             "has_ended": self.has_ended,

@@ -20,7 +20,7 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._quoting import class_of, quoted
-from effactor.errors import NoInterpreter, Undecodable, Unencodable
+from effactor.errors import NoInterpreter, Unencodable
 from effactor.programs._names import name_of
 from effactor.programs._runs import ReportProgress
 from effactor.programs._sending import Tell
@@ -34,8 +34,10 @@ from effactor_interpreters.durable.events import (
 )
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.run_steps import RUN_STEPS, ReservedSignal
+from effactor_interpreters.durable.signal_values import SignalValues, UnusableSignal
 from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
+from effactor_interpreters.fibers.coordination import SET_ASIDE
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
 
@@ -133,6 +135,7 @@ class Requests:
         self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
         self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
         self._unread: dict[str, deque[JournalEvent]] = {}  # by the name of the signal
+        self._signal_values = SignalValues(run.run, recorder, values)
         self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
 
@@ -169,9 +172,15 @@ class Requests:
 
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
-        entries = (waiting.entry for waiting in self._open.values())
-        waits = (RunWait(entry.position, entry.kind, entry.text) for entry in entries)
+        waits = map(self._described, self._open.values())
         return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
+
+    def _described(self, waiting: _OpenRequest) -> RunWait:
+        entry = waiting.entry
+        text = entry.text
+        if entry.kind == "signal":
+            text += self._signal_values.note_on(waiting.request.operation.name)
+        return RunWait(entry.position, entry.kind, text)
 
     def text_at(self, position: str) -> str:
         """Return the text of what is open, or was cancelled in this reaction."""
@@ -213,22 +222,25 @@ class Requests:
         self._deliver(signal.key)
 
     def _deliver(self, name: str) -> None:
-        if name not in self._unread or name not in self._waiters:
-            return
-        signal = self._unread[name][0]
-        try:
-            value = self._values.loads(signal.body)
-        except Undecodable as error:  # in a fiber, it would become a defect of the program
-            self._run.refuse(str(error))
-            return
-        self._unread[name].popleft()
-        if not self._unread[name]:
-            del self._unread[name]
-        position = next(iter(self._waiters[name]))
-        self._recorder.found.received[position] = signal.number
-        if name.startswith(EXIT_SIGNAL):
-            value = self._run.child_ended(signal, value)
-        self._close_wait(position, name).answer(value)
+        while name in self._unread and name in self._waiters:
+            signal = self._unread[name][0]
+            position = next(iter(self._waiters[name]))
+            wait = self._open[position].request.operation
+            is_quiet = self._run.is_quiet()
+            try:
+                value = self._signal_values.value_for(wait, position, signal, is_quiet=is_quiet)
+            except UnusableSignal as error:  # in a fiber, it would become a defect of the program
+                self._run.refuse(str(error))
+                return
+            self._unread[name].popleft()
+            if not self._unread[name]:
+                del self._unread[name]
+            if value is not SET_ASIDE:
+                self._recorder.found.received[position] = signal.number
+                if name.startswith(EXIT_SIGNAL):
+                    value = self._run.child_ended(signal, value)
+                self._close_wait(position, name).answer(value)
+                return
 
     # ------------------------------------------------------------ what the program begins
 
