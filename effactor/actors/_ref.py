@@ -8,6 +8,7 @@ Invariants:
 * Equality, hash, repr and pickling use only path and incarnation. So a program that holds refs can
   be compared, pickled and simulated. The binding is a cache: a system can find the actor without
   it. A ref from `ActorRef.at` or from a pickle is `Unbound`, and works only in programs.
+  That of a virtual actor is `UnboundVirtual`, which looks for a system each time it is used.
 * The hash is the same in every process, so that a set of refs has the same order in a replay.
 * `ask`, `tell` and `tell_nowait` of an instance are the binding's own methods. `__getattr__` stores
   each in a slot at its first use. The methods of these names in the class below give types and
@@ -55,6 +56,9 @@ else:
     programs = lazy_module("effactor.programs")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
+
+VIRTUAL_ROOT = "/virtual/"
+"""The paths of virtual actors begin with it."""
 
 HowToStop = Literal["graceful", "current", "now"]
 """The `mode` of a stop, for internal signatures. Public ones list the three values."""
@@ -192,7 +196,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             raise ValueError(
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
-        return cls(path, None, Unbound(path))
+        return cls(path, None, _unbound(path, None))
 
     if not TYPE_CHECKING:
 
@@ -480,7 +484,7 @@ def _is_local(path: str) -> bool:
 
 
 def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
-    return ActorRef(path, incarnation, Unbound(path))
+    return ActorRef(path, incarnation, _unbound(path, incarnation))
 
 
 def binding_of(ref: ActorRef[Any]) -> Binding:
@@ -506,20 +510,91 @@ class Unbound:
     def _refuse(self, *_arguments: object, **_options: object) -> Never:
         raise UnboundRef(self.path)
 
-    ask = _refuse
-    ask_nowait = _refuse
-    ask_stream = _refuse
-    ask_threadsafe = _refuse
-    tell = _refuse
-    tell_nowait = _refuse
-    tell_threadsafe = _refuse
-    stop = _refuse
-    stop_nowait = _refuse
-    join = _refuse
+    # They have this type so that `UnboundVirtual` can define them.
+    ask: Any = _refuse
+    ask_nowait: Any = _refuse
+    ask_stream: Any = _refuse
+    ask_threadsafe: Any = _refuse
+    tell: Any = _refuse
+    tell_nowait: Any = _refuse
+    tell_threadsafe: Any = _refuse
+    stop: Any = _refuse
+    stop_nowait: Any = _refuse
+    join: Any = _refuse
 
     @property
     def is_alive(self) -> bool:
         raise UnboundRef(self.path)
+
+
+class UnboundVirtual(Unbound):
+    """The binding of a ref to a virtual actor: each use finds the system of the running code."""
+
+    __slots__ = ()
+
+    def _bound(self, where: str) -> Any:
+        """Return the binding in the current system, or one that says that there is no actor."""
+        from effactor_interpreters.runtime.system.current_system import binding_here
+
+        return binding_here(where, ActorRef(self.path, None, self))
+
+    @override
+    async def ask(
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
+    ) -> Any:
+        return await self._bound("ask").ask(message, timeout=timeout, options=options)
+
+    @override
+    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+        await self._bound("tell").tell(message, options=options)
+
+    @override
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+        self._bound("tell_nowait").tell_nowait(message, options)
+
+    @override
+    def ask_nowait(self, *arguments: Any) -> Any:
+        return self._bound("ask_nowait").ask_nowait(*arguments)
+
+    @override
+    def ask_stream(self, *arguments: Any) -> Any:
+        return self._bound("ask_stream").ask_stream(*arguments)
+
+    @override
+    async def stop(self, mode: HowToStop) -> None:
+        await self._bound("stop").stop(mode)
+
+    @override
+    def stop_nowait(self, mode: HowToStop) -> None:
+        self._bound("stop").stop_nowait(mode)
+
+    def _refuse_thread(self, *_arguments: object) -> Never:
+        raise RuntimeError(
+            f"the virtual actor {self.path} cannot be started from another thread; write "
+            "asyncio.run_coroutine_threadsafe(system.ask(ref, message), loop), or system.tell"
+        )
+
+    ask_threadsafe = _refuse_thread
+    tell_threadsafe = _refuse_thread
+
+    @override
+    def join(self) -> Never:
+        raise RuntimeError(
+            f"the virtual actor {self.path} has no end, because each message can start it again; "
+            "to wait until it has stopped, use deactivate of VirtualActorRegistry"
+        )
+
+    @property
+    @override
+    def is_alive(self) -> bool:
+        return True  # it can always receive messages
+
+
+def _unbound(path: str, incarnation: int | None) -> Unbound:
+    # A path with more than a class and an id is that of a virtual actor's child.
+    has_class_and_id = path.removeprefix(VIRTUAL_ROOT).count("/") == 1
+    is_virtual = incarnation is None and path.startswith(VIRTUAL_ROOT) and has_class_and_id
+    return UnboundVirtual(path) if is_virtual else Unbound(path)
 
 
 # These come last, because the modules of the operations import `ActorRef`.

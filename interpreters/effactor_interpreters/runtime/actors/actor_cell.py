@@ -64,6 +64,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     WORK,
 )
 from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system import MANY_TOLD, System
@@ -93,6 +94,8 @@ class ActorCell(Cell):
         if current_key.get() is not None:
             # The actor must not inherit the key of the step or message that starts it.
             variables.run(current_key.set, None)
+        if OWNING_SYSTEMS.get() != (system,):
+            variables.run(OWNING_SYSTEMS.set, (system,))
         super().__init__(system, parent, variables)
         self.ref: ActorRef[Any] = ActorRef(path, system.incarnation, self)
         self.adopt(actor)

@@ -195,6 +195,16 @@ class MissingActor:
         dead_letter_for_missing(self._system, self._ref, message)
         await self._system.let_others_run()
 
+    def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
+        """Make a dead letter of it."""
+        dead_letter_for_missing(self._system, self._ref, message)
+
+    def ask_nowait(
+        self, message: object, timeout: Duration | None, options: SendOptions | None = None
+    ) -> Never:
+        """Fail, because the actor does not exist."""
+        raise no_actor_error(self._system, self._ref, message)
+
     def ask_stream(
         self, message: object, timeout: float | None, ahead: int, options: SendOptions | None
     ) -> ReplyStream:
@@ -208,3 +218,7 @@ class MissingActor:
     async def stop(self, mode: HowToStop) -> None:
         """Do nothing: it has stopped."""
         check_stop_mode("stop", mode)
+
+    def stop_nowait(self, mode: HowToStop) -> None:
+        """Do nothing: it has stopped."""
+        check_stop_mode("stop_nowait", mode)
