@@ -553,12 +553,16 @@ class UnboundVirtual(Unbound):
         self._bound("tell_nowait").tell_nowait(message, options)
 
     @override
-    def ask_nowait(self, *arguments: Any) -> Any:
-        return self._bound("ask_nowait").ask_nowait(*arguments)
+    def ask_nowait(
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
+    ) -> Any:
+        return self._bound("ask_nowait").ask_nowait(message, timeout, options)
 
     @override
-    def ask_stream(self, *arguments: Any) -> Any:
-        return self._bound("ask_stream").ask_stream(*arguments)
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> Any:
+        return self._bound("ask_stream").ask_stream(message, timeout, ahead, options)
 
     @override
     async def stop(self, mode: HowToStop) -> None:
@@ -568,7 +572,7 @@ class UnboundVirtual(Unbound):
     def stop_nowait(self, mode: HowToStop) -> None:
         self._bound("stop").stop_nowait(mode)
 
-    def _refuse_thread(self, *_arguments: object) -> Never:
+    def _refuse_thread(self, *_arguments: object, **_options: object) -> Never:
         raise RuntimeError(
             f"the virtual actor {self.path} cannot be started from another thread; write "
             "asyncio.run_coroutine_threadsafe(system.ask(ref, message), loop), or system.tell"

@@ -185,5 +185,5 @@ def test_a_wait_until_a_time_that_has_passed_ends_at_once(name: str) -> None:
             return await durable.run(overdue(name), id="a")
 
     assert dry_run(overdue(name)).outcome == Succeeded(timedelta(0))
-    assert simulate(overdue(name)).value < timedelta(seconds=1)
-    assert simulate(durably).value < timedelta(seconds=1)
+    assert simulate(overdue(name), jitter=0).value == timedelta(0)
+    assert simulate(durably, jitter=0).value == timedelta(0)

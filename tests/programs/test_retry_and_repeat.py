@@ -481,9 +481,9 @@ def test_a_repr_shows_the_schedule() -> None:
         (lambda: work().repeat(2.0), "repetitions, got 2.0"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: work().delayed(float("inf")), "delayed: seconds must be a finite number of"),
         (
-            lambda: work().delayed(None),
+            lambda: work().delayed(None),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
             "delayed: seconds must be a number of seconds or a timedelta, got None",
-        ),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        ),
         (lambda: every(0, work()), "every: seconds must be a finite number of seconds >= 1e-06"),
         (lambda: every(1, work), "every: program must be a Program, .*call it"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: every(work(), 1), "every: program must be a Program, got 1"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

@@ -221,9 +221,9 @@ NAN = math.nan
             "spaced: seconds must be a number of seconds or a timedelta, got False",
         ),
         (
-            lambda: spaced("1"),
+            lambda: spaced("1"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
             "spaced: seconds must be a number of seconds or a timedelta, got '1'",
-        ),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        ),
         (lambda: spaced(timedelta(-1)), r">= 0, got .*timedelta"),
         (lambda: fixed(0), "fixed: seconds must be a finite number of seconds >= 1e-06, got 0"),
         (lambda: exponential(-1), "exponential: base must be"),
