@@ -13,7 +13,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.events import SUCCEEDED, JournalEvent, Reaction
-from effactor_interpreters.durable.journal import InboxItem
+from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.storage.values import shown
 
 

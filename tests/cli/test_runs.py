@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor_interpreters.storage import database
+from effactor_interpreters.storage import sqlite
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
@@ -309,7 +309,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
     sql("VACUUM INTO 'newer.db'")
     sql("PRAGMA application_id = 1162232131", "newer.db")
     sql("PRAGMA user_version = 99", "newer.db")
-    monkeypatch.setattr(database, "LOCK_TIMEOUT", 0.05)
+    monkeypatch.setattr(sqlite, "LOCK_TIMEOUT", 0.05)
     with closing(sqlite3.connect("shop.db", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         locked = shop.effactor("runs", "cancel", "shop.db", "waiting")

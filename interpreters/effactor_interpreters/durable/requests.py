@@ -24,6 +24,7 @@ from effactor.errors import NoInterpreter, Unencodable
 from effactor.programs._names import name_of
 from effactor.programs._runs import ReportProgress
 from effactor.programs._sending import Tell
+from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable import positions
 from effactor_interpreters.durable.events import (
@@ -169,6 +170,15 @@ class Requests:
     def unread_signals(self) -> list[JournalEvent]:
         """Return the signals that the program has not received, the oldest first."""
         return sorted(chain.from_iterable(self._unread.values()))
+
+    def count_unread(self, name: str) -> int:
+        """Count the signals of this name that the program has not received."""
+        return len(self._unread.get(name, ()))
+
+    def unread_names(self) -> list[str]:
+        """List the names of the users' signals that the program has not received; at most 20."""
+        names = (name for name in self._unread if not is_reserved(name))
+        return list(islice(names, _LISTED_WAITS))
 
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""

@@ -282,6 +282,14 @@ class Machine:
             return signals
         return [*signals, self._cancellation]
 
+    def count_unread(self, name: str) -> int:
+        """Count the signals of this name that the program has not received."""
+        return self._requests.count_unread(name)
+
+    def unread_names(self) -> list[str]:
+        """List the names of the users' signals that the program has not received; at most 20."""
+        return self._requests.unread_names()
+
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
         return self._requests.waits()
