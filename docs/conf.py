@@ -110,7 +110,7 @@ _aliases = [
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
     *("VirtualAskOptions", "VirtualStreamOptions"),
     *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),
-    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published", "Duration"),
+    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published", "Duration", "StoredValue"),
 ]
 nitpick_ignore_regex = [
     (r"py:.*", rf"({'|'.join(_elsewhere)})(\..+)?"),

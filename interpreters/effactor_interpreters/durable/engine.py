@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
 from effactor.errors import AskFailed, RunStuck, Undecodable
@@ -14,6 +14,7 @@ from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.performer import LOG, error_of
+from effactor_interpreters.durable.plain_json import StoredValue
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 @final
 @dataclass(frozen=True, slots=True)
 class RunStatus:
-    """What is known of a durable run.
+    """What is known of a durable run. An endpoint of FastAPI can return it.
 
     Attributes:
         id: The id of the run.
@@ -56,7 +57,7 @@ class RunStatus:
     changed: datetime
     waits: tuple[str, ...]
     reason: str
-    progress: Any = None
+    progress: StoredValue = None
     unread_signals: tuple[str, ...] = ()
 
 
