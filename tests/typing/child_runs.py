@@ -20,7 +20,7 @@ def plain() -> Do[int]:
 
 @program
 def failing() -> Do[str | None, NoStock, Sql]:
-    return (yield from pure(None))
+    return (yield from pure("found"))
 
 
 @program

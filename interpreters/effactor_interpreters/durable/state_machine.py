@@ -536,7 +536,7 @@ class Machine:
         """Learn of the error of the timeout that has fired at the event of this number."""
         self._origins.timed_out(error, number)
 
-    def child_ended(self, signal: JournalEvent, outcome: Any) -> object:
+    def child_ended(self, signal: JournalEvent, outcome: Exit[Any, Any] | None) -> object:
         """Note where a child's error has come from. One that was cancelled has a defect."""
         if isinstance(outcome, Interrupted):
             outcome = Died(RunCancelled(signal.key.removeprefix(EXIT_SIGNAL)))
