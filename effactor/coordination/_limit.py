@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import Final, final
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type, count, number
+from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
@@ -44,7 +43,7 @@ class Limit:
     size: int
     per: float
 
-    def __init__(self, name: str, size: int, *, per: float | timedelta = 0) -> None:
+    def __init__(self, name: str, size: int, *, per: Duration = 0) -> None:
         """Describe a limit.
 
         Args:
@@ -62,10 +61,9 @@ class Limit:
                 f"Limit: name must have 1 to {_LONGEST_NAME} printable characters, "
                 f"got {quoted(name)}"
             )
-        seconds = per.total_seconds() if isinstance(per, timedelta) else per
         object.__setattr__(self, "name", name)
         object.__setattr__(self, "size", count("Limit", "size", size))
-        object.__setattr__(self, "per", float(number("Limit", "per", seconds)))
+        object.__setattr__(self, "per", float(in_seconds("Limit", "per", per)))
 
     def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
         """Run a program within the limit.

@@ -1,6 +1,7 @@
 """Child runs, independent runs, limits, cron and progress: one suite for all engines.
 
-`test_limits_on_sql.py` and `test_restarts_of_parents.py` have what needs virtual time or the tables.
+`test_limits_on_sql.py` and `test_restarts_of_parents.py` have what needs virtual time or the
+tables.
 """
 
 from __future__ import annotations
@@ -128,8 +129,12 @@ def noting(text: str) -> Do[None]:
 
 @program
 def starting() -> Do[list[str]]:
-    ids = [(yield from free_start(noting(text), id="once")) for text in ("first", "second")]
-    ids += [(yield from free_start(noting(text))) for text in ("third", "fourth")]
+    ids = [
+        (yield from free_start(noting("first"), id="once")),
+        (yield from free_start(noting("second"), id="once")),
+        (yield from free_start(noting("third"))),
+        (yield from free_start(noting("fourth"))),
+    ]
     yield from gather([free_call(noted, text) for text in ("first", "third", "fourth")])
     return ids
 

@@ -8,12 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import on_engines
-from lives import DAY, Engine, as_main, engine_of, process, simulated, until
+from lives import DAY, Engine, as_main, engine_of, events_of, process, simulated, until
 
 from effactor import (
     Do,
     free_call,
-    free_now,
     free_run,
     free_signal,
     free_sleep,
@@ -23,10 +22,9 @@ from effactor import (
     pure,
 )
 from effactor.coordination import Limit
-from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron
 from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.run_steps import StartRun, TakePermit, default_id
+from effactor_interpreters.durable.run_steps import StartRun, TakePermit, default_id, permit_signal
 from effactor_interpreters.durable.sql.ownership import LostRun, Ownership
 from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.storage.transactions import execute
@@ -44,8 +42,11 @@ async def rows_of(durable: Durable, sql: str) -> list[tuple[Any, ...]]:
 
 
 async def row_counts(durable: Durable) -> dict[str, int]:
-    counts = {name: len(await rows_of(durable, f"SELECT 1 FROM effactor_{name}")) for name in TABLES}  # noqa: S608
-    return {name: count for name, count in counts.items() if count}
+    counts: dict[str, int] = {}
+    for name in TABLES:
+        if rows := await rows_of(durable, f"SELECT 1 FROM effactor_{name}"):  # noqa: S608
+            counts[name] = len(rows)
+    return counts
 
 
 def note_start() -> None:
@@ -232,30 +233,26 @@ async def test_rates_that_nobody_uses_are_forgotten_without_prune() -> None:
         assert await row_counts(durable) == {"limits": 1, "rests": 1}
 
 
-def test_a_permit_that_comes_too_late_is_no_unread_signal(caplog: pytest.LogCaptureFixture) -> None:
-    door = Limit("door", 1)
+@program
+def rounds(left: int) -> Do[Again | None]:
+    yield from free_signal("next")
+    return Again(rounds(left - 1)) if left else None
 
-    @program
-    def rounds(left: int) -> Do[Again | None, Any]:
-        # The timeout returns the first ticket, which serves the second one just as that leaves.
-        both = gather([door.with_permit(free_signal("never")), door.with_permit(pure(None))])
-        yield from both.timeout(1).attempt()
-        yield from free_sleep(10)
-        return Again(rounds(left - 1)) if left else None
 
-    async def scenario() -> None:
-        async with process(rounds) as durable:
-            await durable.start(rounds(1), id="r")
-            await asyncio.sleep(5)
-            late = "SELECT 1 FROM effactor_events WHERE kind = 'signal'"
-            assert await rows_of(durable, late)
+@simulated
+async def test_a_permit_that_comes_too_late_is_dropped_by_again_and_is_no_unread_signal(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with process(rounds) as durable:
+        await durable.start(rounds(1), id="r")
+        for _ in range(2):
+            assert [event.kind for event in await events_of(durable)] == ["start"]
+            await engine_of(durable).signal("r", permit_signal("door", "gone"), "0.0")
+            await asyncio.sleep(1)
             assert (await durable.status("r")).unread_signals == ()
-            await asyncio.sleep(6.5)
-            assert not await rows_of(durable, late)
-            await durable.result("r")
-            assert (await durable.status("r")).unread_signals == ()
-
-    assert simulate(scenario, jitter=0).error is None
+            await durable.signal("r", "next")
+            await asyncio.sleep(1)
+        assert (await durable.status("r")).state == "succeeded"
     assert "without receiving" not in caplog.text
 
 

@@ -114,7 +114,8 @@ async def test_the_second_exit_of_a_restarted_child_does_not_reach_its_parent() 
 
 @simulated
 async def test_a_restarted_run_keeps_the_permit_that_it_had_and_waits_anew_for_another() -> None:
-    main = as_main(gather([DOOR.with_permit(job("a", 1)), DOOR.with_permit(job("b"))]))
+    second = DOOR.with_permit(job("b")).delayed(1)
+    main = as_main(gather([DOOR.with_permit(job("a", 2)), second]))
 
     @program
     def holder() -> Do[Any]:

@@ -5,6 +5,7 @@
   `requests` of the program their `positions` and `timers`, and `reaction_recorder` compares a
   replay with the journal. `signal_values` makes signals fit their declared types.
 - `run_programs` builds child runs and limits from `run_steps`, which each engine performs itself.
+  `permits` keeps the limits in a database.
 - `performer` performs one step in an actor system, `restarts` repairs a failed run, and `checking`
   replays the unfinished runs before a deployment.
 - On SQLite and Postgres, `sql.driver` connects machine and performer through `sql.journal`.

@@ -72,6 +72,56 @@ CREATE TABLE IF NOT EXISTS effactor_signal_keys (
     PRIMARY KEY (run, key)
 ) {WITHOUT_ROWID};
 
+-- The runs that runs have started. durable/sql/children.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_children (
+    child text {BYTEWISE} PRIMARY KEY,
+    parent text {BYTEWISE},
+    step text,  -- the key of the step that has started it
+    is_awaited boolean  -- whether the parent has yet to get its exit, and so never after free_start
+) {WITHOUT_ROWID};
+CREATE INDEX IF NOT EXISTS effactor_children_of_parent ON effactor_children (parent);
+
+-- ---------------------------------------------------------------- limits
+
+-- Each Limit that is in use. durable/permits.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_limits (
+    name text {BYTEWISE} PRIMARY KEY,
+    size bigint,
+    per float8,
+    stated_by text,  -- the process from whose code these two are
+    holding bigint DEFAULT 0,  -- how many of its tickets hold a permit
+    waiting bigint DEFAULT 0,  -- how many do not
+    resting bigint DEFAULT 0,  -- how many rests it has
+    rests_until float8 DEFAULT 0,  -- the end of the last of them
+    idle_at float8  -- the same, but NULL while it has tickets
+);
+CREATE INDEX IF NOT EXISTS effactor_limits_idle ON effactor_limits (idle_at)
+    WHERE idle_at IS NOT NULL;
+
+-- Who holds a permit, or waits for one.
+CREATE TABLE IF NOT EXISTS effactor_tickets (
+    n {SERIAL},  -- the order of the line
+    ticket text {BYTEWISE} UNIQUE,  -- the key of the step that has taken it
+    limit_name text {BYTEWISE},
+    run text {BYTEWISE},
+    taken float8,
+    usable_at float8,  -- from when it may use its permit, or NULL while it has none
+    granted_by text  -- the key of the step that has served it
+);
+CREATE INDEX IF NOT EXISTS effactor_tickets_line ON effactor_tickets (limit_name, n)
+    WHERE usable_at IS NULL;
+CREATE INDEX IF NOT EXISTS effactor_tickets_holding ON effactor_tickets (limit_name, granted_by)
+    WHERE usable_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS effactor_tickets_of_run ON effactor_tickets (run);
+
+-- The permits of rates that were used, and are not held.
+CREATE TABLE IF NOT EXISTS effactor_rests (
+    n {SERIAL},
+    limit_name text {BYTEWISE},
+    usable_at float8
+);
+CREATE INDEX IF NOT EXISTS effactor_rests_by_end ON effactor_rests (limit_name, usable_at);
+
 -- ---------------------------------------------------------------- persistent actors
 
 -- `StoredActor` and `StoredReply` in store.py explain the columns.

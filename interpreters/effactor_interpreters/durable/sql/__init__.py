@@ -11,11 +11,13 @@ The modules with SQL have transactions, and do no I/O:
 - `journal`: the owner of a run reads and stores its events.
 - `inbox`: any process sends signals and cancellations.
 - `commands`: any process creates, restarts, abandons and prunes runs.
+- `children`: runs start runs, and get their exits.
 - `statuses`: any process reads what runs do.
 
 The others run them:
 
 - `engine` is the `Engine`. It waits for runs with `results`, and holds one of the `leases`.
 - For as long as it holds one, a `replica` claims runs, and gives each a `driver`.
+- `engine_steps` performs the steps of child runs and limits.
 - `probation` finds the run that kills its process, and `polling` waits between two polls.
 """

@@ -109,6 +109,8 @@ def prune_some(before: float) -> Transaction[int]:
     if runs:
         yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_signal_keys WHERE run {IN $1}", runs)
+        yield from execute("DELETE FROM effactor_children WHERE child {IN $1}", runs)
+        yield from execute("DELETE FROM effactor_children WHERE parent {IN $1}", runs)
     return len(runs)
 
 

@@ -33,7 +33,8 @@ from effactor_interpreters.durable.engine import (
     take_turns,
 )
 from effactor_interpreters.durable.performer import StepStuck
-from effactor_interpreters.durable.sql import inbox, journal
+from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.durable.sql import children, inbox, journal
 from effactor_interpreters.durable.sql.polling import wait_for_event
 from effactor_interpreters.durable.state_machine import Machine
 
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.performer import StepOutcome
+    from effactor_interpreters.durable.sql.children import Arrival
+    from effactor_interpreters.durable.sql.engine_steps import EngineSteps
     from effactor_interpreters.durable.sql.inbox import InboxItem
     from effactor_interpreters.durable.sql.leases import Lease
     from effactor_interpreters.durable.sql.ownership import Claim
@@ -88,6 +91,11 @@ class RunHost(Protocol):
     @property
     def environment(self) -> Environment:
         """What the runs share."""
+        ...
+
+    @property
+    def engine_steps(self) -> EngineSteps:
+        """Performs the steps of child runs and limits."""
         ...
 
     @property
@@ -267,10 +275,16 @@ class SqlDriver:
         update = self.take_update()
         number = machine.next_number
         unread = [event.key for event in machine.unread() if event.kind == "signal"]
-        all_unread = await self._write(
-            lambda: journal.end(update, ending, number, unread, self._host.now())
-        )
-        report_failure(machine, is_awaited=self._host.is_awaited(self.run))
+
+        def end() -> Transaction[tuple[list[str], Arrival | None]]:
+            now = self._host.now()
+            names = yield from journal.end(update, ending, number, unread, now)
+            return names, (yield from children.tell_parent(self.run, ending.body, now))
+
+        all_unread, at_parent = await self._write(end)
+        if at_parent is not None:
+            self._host.engine_steps.announce([at_parent])
+        report_failure(machine, is_awaited=at_parent is not None or self._host.is_awaited(self.run))
         report_unread(self.run, all_unread)
         return ending.body
 
@@ -491,6 +505,8 @@ class SqlDriver:
         if not self._host.lease.is_valid():
             # This process was paused or cut off, and another one may have the run by now.
             await asyncio.Event().wait()  # until the replica cancels its runs
+        if isinstance(step.operation, EngineStep):
+            return await self._host.engine_steps.perform(step, self.claim.ownership)
         return await self._environment.performer.perform(step)
 
     def _stop_with(self, error: BaseException) -> None:

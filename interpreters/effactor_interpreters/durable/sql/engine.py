@@ -10,10 +10,19 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, final
 from effactor._quoting import quoted
 from effactor.errors import RunSuspended, StoreFailed
 from effactor.programs._exits import Interrupted
+from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.engine import RunSnapshot, not_failed
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.restarts import plan_restart
-from effactor_interpreters.durable.sql import commands, inbox, journal, ownership, statuses
+from effactor_interpreters.durable.sql import (
+    children,
+    commands,
+    inbox,
+    journal,
+    ownership,
+    statuses,
+)
+from effactor_interpreters.durable.sql.engine_steps import end_by_force
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.ownership import DUE, ENDED
 from effactor_interpreters.durable.sql.polling import Poller
@@ -39,6 +48,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.transactions import Transaction
 
 A = TypeVar("A")
 
@@ -284,7 +294,12 @@ class SqlEngine:
         if end is None or end.kind != "end" or end.key != "failed":
             raise not_failed(run, (await self.status(run)).state)
         plan = plan_restart(run, page.events, at, seed=self._world.identity(), now=self.now())
-        await self.database.write(lambda: commands.restart(run, plan, page.generation, self.now()))
+
+        def restart() -> Transaction[None]:
+            rejoined = yield from children.rejoin(run, plan)
+            yield from commands.restart(run, rejoined, page.generation, self.now())
+
+        await self.database.write(restart)
         self.database.hints.send(DUE)
 
     async def signal(self, run: str, name: str, body: str, key: str | None = None) -> bool:
@@ -308,10 +323,13 @@ class SqlEngine:
 
     async def abandon(self, run: str) -> bool:
         """End a run as cancelled if it is stuck; return whether it was."""
-        body = self._environment.programs.values.dumps_exit(Interrupted())
-        ending = Ending("cancelled", "", body)
+        values = self._environment.programs.values
+        ending = Ending("cancelled", "", values.dumps_exit(Interrupted()))
         with self._naming_unknown_runs():
-            was_stuck = await self.database.write(lambda: commands.abandon(run, ending, self.now()))
+            was_stuck = await self.database.write(
+                lambda: end_by_force(run, ending, values, self.now())
+            )
+        self.database.hints.send(DUE)
         self.database.hints.send(ENDED)
         return was_stuck
 
@@ -324,6 +342,8 @@ class SqlEngine:
         count = 0
         while deleted := await self.database.write(partial(commands.prune_some, before)):
             count += deleted
+        while await self.database.write(partial(permits.forget_idle, self.now())):
+            pass
         until = await self.database.read(partial(commands.replies_needed_after, before))
         while store is not None and await store.prune(until):
             pass

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
+from effactor.programs._signals import is_reserved
 from effactor_interpreters.storage.transactions import as_key, execute
 
 if TYPE_CHECKING:
@@ -28,10 +29,13 @@ InboxKind = Literal["signal", "cancel"]
 UNREAD_LIMIT: Final = 16
 _PAGE: Final = 1000  # items
 
-# Forgetting refusals and crashes lets an operator retry a run that is stuck, by any signal.
+# Forgetting refusals and crashes lets an operator retry a run that is stuck, by any signal. The
+# exit of a child or a permit says nothing about a repair, so it keeps the crashes ($3).
 _COUNT_ITEM: Final = """
-    UPDATE effactor_runs SET inbox_count = inbox_count + 1, refused_by = '', crashes = 0,
-        strikes = 0, wake = CASE WHEN owner IS NOT NULL OR wake < $2 THEN wake ELSE $2 END
+    UPDATE effactor_runs SET inbox_count = inbox_count + 1, refused_by = '',
+        crashes = CASE WHEN $3 THEN crashes ELSE 0 END,
+        strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
+        wake = CASE WHEN owner IS NOT NULL OR wake < $2 THEN wake ELSE $2 END
     WHERE id = $1 AND state IN ('running', 'stuck')
     RETURNING inbox_count
 """
@@ -67,7 +71,7 @@ class InboxItem(NamedTuple):
 
 def send(run: str, kind: InboxKind, key: str, body: str, now: float) -> Transaction[int | None]:
     """Put an item into the inbox, and return its number; None unless the run is unfinished."""
-    rows = yield from execute(_COUNT_ITEM, run, now)
+    rows = yield from execute(_COUNT_ITEM, run, now, is_reserved(key))
     if not rows:
         return None
     number: int = rows[0][0]

@@ -21,6 +21,7 @@ from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql import commands, journal, ownership
 from effactor_interpreters.durable.sql.driver import CLOCK_ERROR, Evicted, SqlDriver
+from effactor_interpreters.durable.sql.engine_steps import EngineSteps
 from effactor_interpreters.durable.sql.ownership import DUE, ENDED, Claim, LostRun, Ownership
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.probation import KILLS_ITS_PROCESS, MAX_STRIKES, Probation
@@ -69,6 +70,7 @@ class Replica:
         lease: Its right to perform runs.
         database: Where they are stored.
         environment: What they share.
+        engine_steps: Performs the steps of child runs and limits.
         replaying: Is held for one slice of a replay, so the loop has a turn between any two.
     """
 
@@ -84,6 +86,7 @@ class Replica:
         self.lease: Final = lease
         self.database: Final = database
         self.environment: Final = environment
+        self.engine_steps: Final = EngineSteps(self, environment.programs)
         self.replaying: Final = asyncio.Lock()
         self._results = results
         self._context = context
