@@ -1,4 +1,4 @@
-"""The promises of durable runs as one suite for SQLite and Temporal, in real time.
+"""The promises of durable runs as one suite for SQLite, Postgres and Temporal, in real time.
 
 `test_promises.py` has what needs virtual time. On Temporal each test also runs with a worker that
 forgets the run after each task, and the history of the run goes through the `Replayer`.
@@ -71,6 +71,7 @@ class Backend(NamedTuple):
 @pytest.fixture(
     params=[
         "sqlite",
+        pytest.param("postgres", marks=pytest.mark.slow),
         pytest.param("temporal", marks=pytest.mark.slow),
         pytest.param("uncached", marks=pytest.mark.slow),
     ]
@@ -78,14 +79,16 @@ class Backend(NamedTuple):
 def backend(request: pytest.FixtureRequest) -> Backend:
     if request.param == "sqlite":
         return Backend("sqlite", url="")
+    if request.param == "postgres":
+        return Backend("postgres", request.getfixturevalue("postgres_server").new_schema())
     return Backend(request.param, request.getfixturevalue("temporal_server").new_url())
 
 
 @pytest.fixture
 async def engine(backend: Backend, tmp_path: Path) -> AsyncIterator[Engine]:
     SEEN.clear()
-    if backend.kind == "sqlite":
-        yield Engine(tmp_path / "shop.db", {})
+    if backend.kind in {"sqlite", "postgres"}:
+        yield Engine(backend.url or tmp_path / "shop.db", {})
         return
     temporal = Engine(backend.url, {"store": tmp_path / "shop.db"})
     if backend.kind == "uncached":

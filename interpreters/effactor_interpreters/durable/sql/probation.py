@@ -16,7 +16,6 @@ import asyncio
 import math
 from contextlib import suppress
 from functools import partial
-from itertools import groupby
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.errors import StoreFailed
@@ -37,7 +36,7 @@ KILLS_ITS_PROCESS: Final = (
     "which may be the cause; mend that, then send the run any signal to try again, or cancel it"
 )
 
-_GROUPS: Final = 4  # of the suspects with one number of strikes
+_GROUPS: Final = 4  # of the suspects with the most strikes
 _SHORTEST_TURN: Final = 1.0  # seconds
 _MOST_DOUBLINGS: Final = 4
 
@@ -113,13 +112,15 @@ class Probation:
 
 
 def _groups(suspects: list[_Suspect]) -> Iterator[list[_Suspect]]:
-    """Divide suspects into groups, those with the most strikes first."""
-    ordered = sorted(suspects, key=lambda suspect: -suspect.claim.strikes)
-    for _strikes, equals in groupby(ordered, key=lambda suspect: suspect.claim.strikes):
-        level = list(equals)
-        size = math.ceil(len(level) / _GROUPS)
-        for first in range(0, len(level), size):
-            yield level[first : first + size]
+    """Divide the suspects with the most strikes into groups. All others are the last group."""
+    most_strikes = max(suspect.claim.strikes for suspect in suspects)
+    likeliest = [suspect for suspect in suspects if suspect.claim.strikes == most_strikes]
+    size = math.ceil(len(likeliest) / _GROUPS)
+    for first in range(0, len(likeliest), size):
+        yield likeliest[first : first + size]
+    others = [suspect for suspect in suspects if suspect.claim.strikes < most_strikes]
+    if others:
+        yield others
 
 
 def _length_of_turn(crashes: int) -> float:
