@@ -43,7 +43,7 @@ def number(
     argument: str,
     value: object,
     *,
-    kind: str = "number of seconds",
+    kind: str,
     least: float = 0,
     above: bool = False,
     most: float = _LARGEST,

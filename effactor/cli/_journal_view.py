@@ -10,9 +10,9 @@ from typing import Final, Literal, NamedTuple
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.events import SUCCEEDED, JournalEvent, Reaction
+from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.storage.values import shown
 
@@ -55,7 +55,7 @@ def lines_of_events(events: list[JournalEvent]) -> list[JournalLine]:
 
 def line_of_inbox_item(item: InboxItem) -> JournalLine:
     """Describe a signal or a cancellation that no owner has taken yet."""
-    what = f"signal {quoted(item.key)}" if item.kind == "signal" else item.kind
+    what = signal_text(item.key) if item.kind == "signal" else item.kind
     return _line(item.at, item.kind, item.key, what, item.body)
 
 

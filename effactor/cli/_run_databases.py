@@ -1,5 +1,8 @@
 """The DATABASE of `effactor runs`: a file or a URL, which the command uses and never creates."""
 
+# ruff: noqa: SLF001 - the engine is no part of the public API of `Durable`
+# pyright: reportPrivateUsage=false
+
 from __future__ import annotations
 
 import asyncio
@@ -14,9 +17,10 @@ from effactor.topics._codecs import Codec
 from effactor_interpreters.durable.engine import Environment
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.sql.engine import SqlEngine
-from effactor_interpreters.runtime.persistence.stores import is_url, stores_of
-from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.urls import is_url
 
 _TOOLS_OF_TEMPORAL: Final = (
     "runs on Temporal are workflows, and the id of a run is that of its workflow; use Temporal's "
@@ -44,17 +48,23 @@ def request_of(
     **durable_options: Any,
 ) -> T:
     """Make a request of the runs in a database; raise `WrongInput` for any expected error."""
+    if database.lower().startswith("temporal:"):
+        raise WrongInput(_TOOLS_OF_TEMPORAL)
+    # The constructor of `Durable` creates a missing file, but does not connect to a server.
+    for where in (database, store):
+        if where is not None and not is_url(where):
+            _check_file(Path(where))
 
     async def make_request() -> T:
         async with ActorSystem(renames=renames, codec=codec) as system:
-            await _check_exists(system, database, "DATABASE")
-            if store is not None:
-                await _check_exists(system, store, "--store")
             durable = Durable(system, database, programs, store=store, **durable_options)
-            engine = durable._engine  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            engine = durable._engine
             assert isinstance(engine, SqlEngine)
-            environment = durable._environment  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-            return await request(StoredRuns(durable, engine, environment))
+            await _check_tables(engine.database)
+            if store is not None:
+                assert durable._store is not None
+                await _check_tables(durable._store.database)
+            return await request(StoredRuns(durable, engine, durable._environment))
 
     try:
         return asyncio.run(make_request())
@@ -62,16 +72,9 @@ def request_of(
         raise WrongInput(str(error)) from None
 
 
-async def _check_exists(system: ActorSystem, where: str, argument: str) -> None:
+async def _check_tables(database: Database) -> None:
     """Refuse a database without the tables of effactor: its first use would create them."""
-    if where.lower().startswith("temporal:"):
-        raise WrongInput(_TOOLS_OF_TEMPORAL)
-    if not is_url(where):
-        _check_file(Path(where))
-        return
-    database = stores_of(system_of(system)).at("runs", where, argument).database
-    assert isinstance(database, PostgresDatabase)
-    if not await database.has_tables():
+    if isinstance(database, PostgresDatabase) and not await database.has_tables():
         raise WrongInput(
             f"{database.path} has no tables of effactor; name the database of a Durable, with the "
             "same search_path"

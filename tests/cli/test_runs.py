@@ -27,7 +27,7 @@ from effactor import (
 )
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable
-from effactor.programs import free_progress
+from effactor.programs import free_progress, free_run, gather
 
 class Declined(Exception):
     pass
@@ -98,6 +98,18 @@ async def begin_survey(where):
 async def end_survey(where):
     async with ActorSystem() as system, Durable(system, where, [survey]) as durable:
         await durable.result("survey")
+
+@program
+def visit(number):
+    yield from free_call(divmod, 1, number % 22)
+
+@program
+def tour():
+    yield from gather([free_run(visit(n), id=f"visit/{n}").exit() for n in range(1, 23)])
+
+async def take_tour(where):
+    async with ActorSystem() as system, Durable(system, where, [tour, visit]) as durable:
+        await durable.run(tour(), id="tour")
 
 async def own():
     async with ActorSystem() as system, Durable(
@@ -207,6 +219,20 @@ def test_an_operator_sees_why_a_run_waits_and_sends_the_right_signal(shell: Shel
 
 def test_the_commands_work_on_postgres(shell: Shell, postgres_url: str) -> None:
     operate_a_survey(shell, postgres_url)
+
+
+@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.slow)])
+def test_show_names_the_parent_and_lists_failed_children_first(
+    shell: Shell, request: pytest.FixtureRequest, kind: str
+) -> None:
+    database = "shop.db" if kind == "file" else request.getfixturevalue("postgres_url")
+    shell.write("purchases.py", ORDERS)
+    python(f"take_tour({database!r})")
+    assert "started by 'tour'" in lines(shell, f"show {database} visit/1")
+    assert "children: 1 failed, 21 succeeded" in lines(shell, f"show {database} tour")
+    children = data(shell, f"show {database} tour")["children"]
+    assert children[0] == {"id": "visit/22", "state": "failed"}
+    assert len(children) == 20
 
 
 def test_no_command_creates_tables_or_shows_the_password(

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.inbox import InboxItem, InboxKind
     from effactor_interpreters.durable.sql.journal import Page
     from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.statuses import Relatives
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.store import Store
@@ -361,6 +362,10 @@ class SqlEngine:
         """Return the status of each selected run."""
         values = self._environment.programs.values
         return await self.database.read(partial(statuses.statuses, selection, values))
+
+    async def relatives(self, run: str) -> Relatives:
+        """Read the parent and the children of a run."""
+        return await self.database.read(partial(statuses.relatives, run))
 
     async def counts(self) -> dict[str, int]:
         """Count the runs in each state."""

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 _LISTED_UNREAD: Final = 20
+_LISTED_CHILDREN: Final = 20
 
 _WITH_LAST_EVENT: Final = """
     LEFT JOIN effactor_events ON run = id
@@ -35,6 +36,16 @@ _READ_STATUS: Final = f"""
 _READ_SIGNAL_NAMES: Final = """
     SELECT run, key FROM effactor_inbox WHERE run {IN $1} AND kind = 'signal'
     GROUP BY run, key ORDER BY min(n)
+"""
+_READ_CHILDREN: Final = """
+    SELECT id, state FROM effactor_children JOIN effactor_runs ON id = child WHERE parent = $1
+    ORDER BY CASE state WHEN 'stuck' THEN 0 WHEN 'failed' THEN 1 WHEN 'running' THEN 2 ELSE 3 END,
+        started, id
+    LIMIT $2
+"""
+_COUNT_CHILDREN: Final = """
+    SELECT state, count(*) FROM effactor_children JOIN effactor_runs ON id = child
+    WHERE parent = $1 GROUP BY state ORDER BY state
 """
 # A stuck run counts only if no replica is about to try it again.
 _READ_OUTCOMES: Final = f"""
@@ -138,6 +149,39 @@ def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStat
         reason=reason if state != "running" else "",
         progress=decode_progress(progress, values),
         unread_signals=tuple(names[:_LISTED_UNREAD]),
+    )
+
+
+class ChildRun(NamedTuple):
+    """A run that another has started."""
+
+    id: str
+    state: State
+
+
+class Relatives(NamedTuple):
+    """The runs that `free_run` and `free_start` connect with a run.
+
+    Attributes:
+        parent: The id of the run that has started it, or None.
+        children: Some of those that it has started. The ones that may need an operator come first.
+        child_counts: How many of all its children are in each state.
+    """
+
+    parent: str | None
+    children: list[ChildRun]
+    child_counts: dict[str, int]
+
+
+def relatives(run: str) -> Transaction[Relatives]:
+    """Read the parent and the children of a run."""
+    parents = yield from execute("SELECT parent FROM effactor_children WHERE child = $1", run)
+    children = yield from execute(_READ_CHILDREN, run, _LISTED_CHILDREN)
+    child_counts = yield from execute(_COUNT_CHILDREN, run)
+    return Relatives(
+        parents[0][0] if parents else None,
+        [ChildRun(*row) for row in children],
+        {row[0]: row[1] for row in child_counts},
     )
 
 

@@ -3,28 +3,19 @@
 from __future__ import annotations
 
 import os
-import re
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.storage.store import Store
+from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
-
-_SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
-"""Matches the URL of a server, even a misspelled one. It may have a password, so it must not be
-used as the name of a file."""
-
-
-def is_url(where: object) -> bool:
-    """Tell whether a value is meant as the address of a server, and not as a path."""
-    return _SERVER.search(str(where)) is not None
 
 
 def stores_of(system: System) -> Stores:
