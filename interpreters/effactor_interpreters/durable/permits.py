@@ -26,9 +26,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.coordination._limit import Limit
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor_interpreters.storage.transactions import Transaction
 
 _AT_ONCE: Final = 0.0  # the `usable_at` of a permit that has not rested
@@ -54,6 +56,14 @@ class PermitRequest(NamedTuple):
     now: float
 
 
+class PermitReturn(NamedTuple):
+    """A `ReturnPermit` for a *ticket*."""
+
+    request: PermitRequest
+    ticket: str
+    was_used: bool
+
+
 class Grant(NamedTuple):
     """A ticket that has got a permit, which it may use from *usable_at* on."""
 
@@ -72,6 +82,20 @@ class Taken(NamedTuple):
     """
 
     usable_at: float | None
+    grants: list[Grant]
+
+
+class LimitChanges(NamedTuple):
+    """What `change` has done.
+
+    Attributes:
+        usable_at: That of each ticket that was to be taken; None if it waits.
+        conflicts: For each ticket that was refused instead, the limit as it is in use.
+        grants: The other tickets that were served.
+    """
+
+    usable_at: dict[str, float | None]
+    conflicts: dict[str, Limit]
     grants: list[Grant]
 
 
@@ -101,12 +125,12 @@ class _LimitRow:
     def has_tickets(self) -> bool:
         return bool(self.holding or self.waiting)
 
-    def adopt(self, request: PermitRequest) -> bool:
+    def adopt(self, request: PermitRequest, *, has_new_tickets: bool = False) -> bool:
         """Take over the numbers of a request; return False if its process has stated others."""
         limit = request.limit
         if self.size == limit.size and self.per == limit.per:
             return True
-        is_in_use = self.has_tickets or self.rests_until > request.now
+        is_in_use = has_new_tickets or self.has_tickets or self.rests_until > request.now
         if is_in_use and self.stated_by == request.process:
             return False
         self.size = limit.size
@@ -128,7 +152,7 @@ _SAVE: Final = """
 """
 _ADD_TICKET: Final = """
     INSERT INTO effactor_tickets (ticket, limit_name, run, taken, usable_at)
-    VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING RETURNING 1
+    VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING RETURNING ticket, usable_at
 """
 _FIRST_IN_LINE: Final = """
     SELECT run, ticket FROM effactor_tickets WHERE limit_name = $1 AND usable_at IS NULL
@@ -150,44 +174,57 @@ _HOLDERS: Final = """
 """
 
 
+def change(
+    takes: Sequence[PermitRequest], returns: Sequence[PermitReturn]
+) -> Transaction[LimitChanges]:
+    """Return and take tickets of one limit, and serve its line. It needs at least one of either.
+
+    The key of each of the *takes* is its ticket. They join the line in their order.
+    """
+    first = returns[0].request if returns else takes[0]
+    row = yield from _locked(first)
+    is_new = not row.has_tickets and not row.resting
+    for returned in returns:
+        row.adopt(returned.request)  # only a take reports a conflict: a permit must come back
+    was_used = {returned.ticket: returned.was_used for returned in returns}
+    yield from _remove(row, was_used, first.now)
+
+    accepted: list[PermitRequest] = []
+    conflicts: dict[str, Limit] = {}
+    for request in takes:
+        if row.adopt(request, has_new_tickets=bool(accepted)):
+            accepted.append(request)
+        else:
+            conflicts[request.key] = Limit(row.name, row.size, per=row.per)
+    usable_at = yield from _add(row, accepted)
+
+    others: list[Grant] = []
+    for grant in (yield from _serve_and_save(row, first.key)):
+        if grant.ticket in usable_at:
+            usable_at[grant.ticket] = grant.usable_at
+        else:
+            others.append(grant)
+    if is_new and row.per:
+        yield from forget_idle(first.now, _FORGOTTEN_FOR_EACH_NEW_RATE)
+    return LimitChanges(usable_at, conflicts, others)
+
+
 def take(request: PermitRequest) -> Transaction[Taken]:
-    """Put the key of a step into the line as a ticket, and serve the line.
+    """Put the key of one step into the line as a ticket, and serve the line.
 
     Raises:
         SizeConflict: If the process has stated other numbers for the limit.
     """
-    row = yield from _locked(request)
-    if not row.adopt(request):
-        raise SizeConflict(Limit(row.name, row.size, per=row.per))
-    is_new_rate = row.per > 0 and not row.has_tickets and not row.resting
-    is_free = not row.waiting and row.holding + row.resting < row.size
-    usable_at = _AT_ONCE if is_free else None
-    ticket = request.key
-    is_new = yield from execute(_ADD_TICKET, ticket, row.name, request.run, request.now, usable_at)
-    if not is_new:
-        find = "SELECT usable_at FROM effactor_tickets WHERE ticket = $1"
-        [[usable_at]] = yield from execute(find, ticket)
-    elif is_free:
-        row.holding += 1
-    else:
-        row.waiting += 1
-    others: list[Grant] = []
-    for grant in (yield from _serve_and_save(row, request.key)):
-        if grant.ticket == ticket:
-            usable_at = grant.usable_at
-        else:
-            others.append(grant)
-    if is_new_rate:
-        yield from forget_idle(request.now, _FORGOTTEN_FOR_EACH_NEW_RATE)
-    return Taken(usable_at, others)
+    changes = yield from change([request], [])
+    if changes.conflicts:
+        raise SizeConflict(changes.conflicts[request.key])
+    return Taken(changes.usable_at[request.key], changes.grants)
 
 
 def give_back(request: PermitRequest, ticket: str, *, was_used: bool) -> Transaction[list[Grant]]:
-    """Take a ticket out of the line, or its permit back, and serve the line."""
-    row = yield from _locked(request)
-    row.adopt(request)  # a conflict is reported by `take`; a permit must always come back
-    yield from _remove(row, ticket, request.now, was_used=was_used)
-    return (yield from _serve_and_save(row, request.key))
+    """Take one ticket out of the line, or its permit back, and serve the line."""
+    changes = yield from change([], [PermitReturn(request, ticket, was_used)])
+    return changes.grants
 
 
 def give_back_all(run: str, now: float) -> Transaction[list[Grant]]:
@@ -200,8 +237,7 @@ def give_back_all(run: str, now: float) -> Transaction[list[Grant]]:
     for name, of_limit in tickets.items():
         for columns in (yield from execute(_LOCK, name)):
             row = _LimitRow(*columns)
-            for ticket in of_limit:
-                yield from _remove(row, ticket, now, was_used=False)
+            yield from _remove(row, dict.fromkeys(of_limit, False), now)
             grants += yield from _serve_and_save(row, run)
     return grants
 
@@ -235,19 +271,42 @@ def _locked(request: PermitRequest) -> Transaction[_LimitRow]:
     return _LimitRow(*columns)
 
 
-def _remove(row: _LimitRow, ticket: str, now: float, *, was_used: bool) -> Transaction[None]:
-    delete = "DELETE FROM effactor_tickets WHERE ticket = $1 RETURNING usable_at"
-    for [usable_at] in (yield from execute(delete, ticket)):
+def _add(row: _LimitRow, requests: list[PermitRequest]) -> Transaction[dict[str, float | None]]:
+    """Add tickets, unless they exist; return the `usable_at` of each."""
+    free = 0 if row.waiting else row.size - row.holding - row.resting
+    tickets = [
+        (request.key, row.name, request.run, request.now, _AT_ONCE if index < free else None)
+        for index, request in enumerate(requests)
+    ]
+    usable_at: dict[str, float | None] = {}
+    for ticket, time in (yield from execute_many(_ADD_TICKET, tickets)):
+        if time is None:
+            usable_at[ticket] = None
+            row.waiting += 1
+        else:
+            usable_at[ticket] = _AT_ONCE
+            row.holding += 1
+    repeated = [(request.key,) for request in requests if request.key not in usable_at]
+    find = "SELECT ticket, usable_at FROM effactor_tickets WHERE ticket = $1"
+    return usable_at | {found[0]: found[1] for found in (yield from execute_many(find, repeated))}
+
+
+def _remove(row: _LimitRow, was_used: dict[str, bool], now: float) -> Transaction[None]:
+    """Delete the tickets that are the keys of *was_used*, and let their permits rest."""
+    delete = "DELETE FROM effactor_tickets WHERE ticket = $1 RETURNING ticket, usable_at"
+    rests: list[tuple[object, ...]] = []
+    for ticket, usable_at in (yield from execute_many(delete, [(each,) for each in was_used])):
         if usable_at is None:
             row.waiting -= 1
             continue
         row.holding -= 1
-        rests_until = now + row.per if was_used else usable_at
+        rests_until = now + row.per if was_used[ticket] else usable_at
         if rests_until > now:
-            rest = "INSERT INTO effactor_rests (limit_name, usable_at) VALUES ($1, $2)"
-            yield from execute(rest, row.name, rests_until)
+            rests.append((row.name, rests_until))
             row.resting += 1
             row.rests_until = max(row.rests_until, rests_until)
+    insert = "INSERT INTO effactor_rests (limit_name, usable_at) VALUES ($1, $2)"
+    yield from execute_many(insert, rests)
 
 
 def _serve_and_save(row: _LimitRow, key: str) -> Transaction[list[Grant]]:
@@ -267,10 +326,11 @@ def _serve(row: _LimitRow, key: str) -> Transaction[list[Grant]]:
         return []
     times = yield from _find_permits(row, served)
     waiters = yield from execute(_FIRST_IN_LINE, row.name, served)
-    grants: list[Grant] = []
-    for (run, ticket), usable_at in zip(waiters, times, strict=True):
-        yield from execute(_GRANT, ticket, usable_at, key)
-        grants.append(Grant(run, row.name, ticket, usable_at))
+    grants = [
+        Grant(run, row.name, ticket, usable_at)
+        for (run, ticket), usable_at in zip(waiters, times, strict=True)
+    ]
+    yield from execute_many(_GRANT, [(grant.ticket, grant.usable_at, key) for grant in grants])
     row.waiting -= served
     row.holding += served
     return grants

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
-    from effactor_interpreters.storage.transactions import Row, Transaction
+    from effactor_interpreters.storage.transactions import Row, Statement, Transaction
 
 A = TypeVar("A")
 
@@ -311,15 +311,22 @@ async def _run(
     try:
         statement = next(transaction)
         while True:
-            sql = for_postgres(statement.sql)
             try:
-                rows = await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
+                rows = await _fetch(connection, statement)
             except Exception as error:
                 raise _DriverError(error, is_commit=commits_each) from None
             statement = transaction.send(rows)
     except StopIteration as end:
         result: A = end.value
         return result
+
+
+async def _fetch(connection: AsyncpgConnection, statement: Statement) -> Sequence[Row]:
+    sql = for_postgres(statement.sql)
+    if statement.more_values:
+        all_values = [statement.values, *statement.more_values]
+        return await connection.fetchmany(sql, all_values, timeout=STATEMENT_TIMEOUT)
+    return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
 
 
 def _create_tables() -> Transaction[None]:

@@ -34,6 +34,12 @@ class AsyncpgConnection(Protocol):
         """Run one statement, and return its rows."""
         ...
 
+    async def fetchmany(
+        self, query: str, arguments: Sequence[Sequence[object]], /, *, timeout: float
+    ) -> Sequence[Row]:
+        """Run one statement for each of the arguments, and return all rows."""
+        ...
+
     def transaction(self) -> AbstractAsyncContextManager[object]:
         """Begin a transaction, or a savepoint inside of one."""
         ...

@@ -325,8 +325,10 @@ def run_transaction(make: Callable[[], Transaction[A]], connection: sqlite3.Conn
     try:
         statement = next(transaction)
         while True:
-            values = [json.dumps(each) if type(each) is list else each for each in statement.values]
-            rows = connection.execute(for_sqlite(statement.sql), values).fetchall()
+            rows: list[Any] = []
+            for values in (statement.values, *statement.more_values):
+                bound = [json.dumps(each) if type(each) is list else each for each in values]
+                rows += connection.execute(for_sqlite(statement.sql), bound).fetchall()
             statement = transaction.send(rows)
     except StopIteration as end:
         result: A = end.value

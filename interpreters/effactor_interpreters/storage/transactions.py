@@ -27,10 +27,14 @@ Row: TypeAlias = Sequence[Any]
 
 
 class Statement(NamedTuple):
-    """SQL, and the values of its parameters `$1`, `$2` and so on. A list is for `{IN $n}`."""
+    """SQL, and the values of its parameters `$1`, `$2` and so on. A list is for `{IN $n}`.
+
+    It runs once more for each of *more_values*, and its rows are those of all these runs.
+    """
 
     sql: str
     values: tuple[object, ...]
+    more_values: Sequence[tuple[object, ...]] = ()
 
 
 Transaction: TypeAlias = Generator[Statement, Sequence[Row], A]
@@ -66,6 +70,13 @@ _LONGEST_KEY: Final = 1300  # bytes; an index of Postgres takes about 2,700 for 
 def execute(sql: str, *values: object) -> Transaction[Sequence[Row]]:
     """Run one statement, and return its rows."""
     return (yield Statement(sql, values))
+
+
+def execute_many(sql: str, values: Sequence[tuple[object, ...]]) -> Transaction[Sequence[Row]]:
+    """Run a statement for each of the *values*, with one round trip; return all rows in order."""
+    if not values:
+        return ()
+    return (yield Statement(sql, values[0], values[1:]))
 
 
 def lock(name: str) -> Transaction[None]:

@@ -18,12 +18,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.durable.events import BEGIN_ANEW, EXIT_SIGNAL
 from effactor_interpreters.durable.run_steps import exit_signal
 from effactor_interpreters.durable.sql import commands, inbox, statuses
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.restarts import RestartPlan
     from effactor_interpreters.durable.run_steps import RunToStart
+    from effactor_interpreters.durable.sql.inbox import Arrival
     from effactor_interpreters.storage.transactions import Transaction
 
 _INSERT_CHILD: Final = """
@@ -42,51 +46,49 @@ _LOCK_CHILD: Final = """
 """
 
 
-class Arrival(NamedTuple):
-    """A new item in the inbox of a run, of which its owner should learn after the commit."""
+class ChildStart(NamedTuple):
+    """A run that is to start, its parent, the key of that step, and whether the parent waits."""
 
-    run: str
-    number: int
-
-
-class Starter(NamedTuple):
-    """The run that starts another, the key of that step, and whether it waits for the exit."""
-
-    run: str
+    new: RunToStart
+    parent: str
     step: str
-    is_waiting: bool
+    is_awaited: bool
 
 
-def start(new: RunToStart, starter: Starter, now: float) -> Transaction[bool]:
-    """Start a run; return False if its id belongs to one that this step has not started."""
-    creation = yield from commands.create(new.id, new.call, now)
-    if creation.start is not None:
-        yield from execute(_INSERT_CHILD, new.id, *starter)
-        return True
-    sql = "SELECT 1 FROM effactor_children WHERE child = $1 AND step = $2"
-    return bool((yield from execute(sql, new.id, starter.step)))
+def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]:
+    """Start runs; return the keys of the steps whose runs are their own, new or from before."""
+    first_by_id = {start.new.id: start for start in reversed(starts)}
+    calls = {run: start.new.call for run, start in first_by_id.items()}
+    started = [first_by_id[run] for run in (yield from commands.create_all(calls, now))]
+    rows = [(start.new.id, start.parent, start.step, start.is_awaited) for start in started]
+    yield from execute_many(_INSERT_CHILD, rows)
+    steps = {start.step for start in started}
+    others = [(start.new.id,) for start in starts if start.step not in steps]
+    earlier = yield from execute_many("SELECT step FROM effactor_children WHERE child = $1", others)
+    return steps | {step for [step] in earlier}
 
 
-def is_awaited(child: str) -> Transaction[bool]:
-    """Tell whether a run has a parent that has yet to get its exit."""
-    sql = "SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited"
-    return bool((yield from execute(sql, child)))
+def cancel(runs: Sequence[str], now: float) -> Transaction[list[Arrival]]:
+    """Cancel those of these children whose exits are still awaited.
 
-
-def tell_parent(child: str, exit_body: str, now: float) -> Transaction[Arrival | None]:
-    """Send the exit of a run that has just ended to its parent, if it has one that waits."""
-    for [parent] in (yield from execute(_STOP_AWAITING, child)):
-        number = yield from inbox.send(parent, "signal", exit_signal(child), exit_body, now)
-        if number is not None:
-            return Arrival(parent, number)
-    return None
+    Any other has ended, and an operator may have restarted it since.
+    """
+    sql = "SELECT child FROM effactor_children WHERE child = $1 AND is_awaited"
+    awaited = yield from execute_many(sql, [(run,) for run in runs])
+    return (yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now))
 
 
 def cancel_all(parent: str, now: float) -> Transaction[None]:
     """Cancel the unfinished children of a run that has ended without its finalizers."""
-    rows = yield from execute(_STOP_AWAITING_ALL, parent)
-    for child in sorted(child for [child] in rows):
-        yield from inbox.send(child, "cancel", "", "", now)
+    awaited = yield from execute(_STOP_AWAITING_ALL, parent)
+    yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now)
+
+
+def tell_parent(child: str, exit_body: str, now: float) -> Transaction[list[Arrival]]:
+    """Send the exit of a run that has just ended to its parent, if it has one that waits."""
+    parents = yield from execute(_STOP_AWAITING, child)
+    items = [NewItem(parent, "signal", exit_signal(child), exit_body) for [parent] in parents]
+    return (yield from inbox.send_all(items, now))
 
 
 def rejoin(parent: str, plan: RestartPlan) -> Transaction[RestartPlan]:

@@ -7,11 +7,19 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.engine import StartedRun, not_failed
 from effactor_interpreters.durable.sql.inbox import lock_run
-from effactor_interpreters.durable.sql.journal import RunEnd, finish, start_event, write_events
+from effactor_interpreters.durable.sql.journal import (
+    RunEnd,
+    finish,
+    start_event,
+    write_events,
+    write_starts,
+)
 from effactor_interpreters.durable.sql.ownership import wake_up
-from effactor_interpreters.storage.transactions import as_text, execute
+from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.restarts import RestartPlan
@@ -25,7 +33,7 @@ _INSERT_RUN: Final = """
         (id, program, call, digest, state, started, state_changed, wake, owner)
     VALUES ($1, $2, $3, $4, 'running', $5, $5, $5, $6)
     ON CONFLICT (id) DO NOTHING
-    RETURNING 1
+    RETURNING id
 """
 _REOPEN_RUN: Final = """
     UPDATE effactor_runs SET state = 'running', reason = '', generation = generation + 1,
@@ -71,6 +79,17 @@ def create(
     start = start_event(call, now)
     yield from write_events(run, [start])
     return Creation(StartedRun(call.text, call.digest), start)
+
+
+def create_all(calls: Mapping[str, ProgramCall], now: float) -> Transaction[list[str]]:
+    """Create a run for each id that has none; return those ids."""
+    rows = [
+        (run, call.name, as_text(call.text), call.digest, now, None)
+        for run, call in sorted(calls.items())  # so two transactions do not wait for each other
+    ]
+    created = [run for [run] in (yield from execute_many(_INSERT_RUN, rows))]
+    yield from write_starts({run: calls[run] for run in created}, now)
+    return created
 
 
 def create_or_wake(

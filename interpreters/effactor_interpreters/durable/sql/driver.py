@@ -44,9 +44,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.sql.children import Arrival
     from effactor_interpreters.durable.sql.engine_steps import EngineSteps
-    from effactor_interpreters.durable.sql.inbox import InboxItem
+    from effactor_interpreters.durable.sql.inbox import Arrival, InboxItem
     from effactor_interpreters.durable.sql.leases import Lease
     from effactor_interpreters.durable.sql.ownership import Claim
     from effactor_interpreters.durable.steps import DurableStep
@@ -194,7 +193,7 @@ class SqlDriver:
             RunStuck: If this code cannot continue it. `take_update` has what is not stored yet.
             RunSuspended: After `leave`.
         """
-        self._is_row_outdated = is_resumed
+        self._is_row_outdated = is_resumed and self.claim.was_refused
         while True:
             machine = await self._replayed(events, is_resumed=is_resumed)
             await self._run_to_end(machine, is_resumed=is_resumed)
@@ -246,9 +245,11 @@ class SqlDriver:
             if is_resumed:  # start no step that a timeout or a cancellation is about to cancel
                 await self._feed_inbox_and_timers(machine, may_fire=True)
                 check_open_steps(machine, self._environment.performer)
+            must_commit = is_resumed  # the stored waits may be those of other code
             while machine.outcome is None or self._cancelled:
-                if self._is_row_outdated or machine.has_news:
+                if must_commit or machine.has_news:
                     await self._commit(machine)
+                    must_commit = False
                 await self._wait(machine)
                 if not self._is_leaving:
                     await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
@@ -276,15 +277,14 @@ class SqlDriver:
         number = machine.next_number
         unread = [event.key for event in machine.unread() if event.kind == "signal"]
 
-        def end() -> Transaction[tuple[list[str], Arrival | None]]:
+        def end() -> Transaction[tuple[list[str], list[Arrival]]]:
             now = self._host.now()
             names = yield from journal.end(update, ending, number, unread, now)
             return names, (yield from children.tell_parent(self.run, ending.body, now))
 
         all_unread, at_parent = await self._write(end)
-        if at_parent is not None:
-            self._host.engine_steps.announce([at_parent])
-        report_failure(machine, is_awaited=at_parent is not None or self._host.is_awaited(self.run))
+        self._host.engine_steps.announce(at_parent)
+        report_failure(machine, is_awaited=bool(at_parent) or self._host.is_awaited(self.run))
         report_unread(self.run, all_unread)
         return ending.body
 

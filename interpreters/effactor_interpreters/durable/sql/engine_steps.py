@@ -10,7 +10,7 @@ Invariants:
   commit. Without that, a paused replica would take a permit that nobody returns.
 * That check does not keep others from sending to the run. So a step that waits for a limit never
   blocks the holder of the limit, who may be serving another ticket of the same run.
-* A transaction sends its signals last, in the order of the runs' ids, so that two do not wait for
+* A transaction locks its limit first, and sends its signals last, so that two do not wait for
   each other. A deadlock that remains, as with a forced end, is ended by Postgres, and the
   transaction is repeated.
 """
@@ -39,18 +39,17 @@ from effactor_interpreters.durable.run_steps import (
     taken,
 )
 from effactor_interpreters.durable.sql import children, commands, inbox
-from effactor_interpreters.durable.sql.children import Arrival, Starter
-from effactor_interpreters.durable.sql.ownership import DUE, LostRun
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.durable.sql.children import ChildStart
+from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.ownership import DUE, LostRun, Ownership
+from effactor_interpreters.storage.transactions import execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Iterable
 
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import Programs
-    from effactor_interpreters.durable.run_steps import RunToStart
-    from effactor_interpreters.durable.sql.inbox import InboxKind
-    from effactor_interpreters.durable.sql.ownership import Ownership
+    from effactor_interpreters.durable.sql.inbox import Arrival
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.storage.database import Database
@@ -60,7 +59,7 @@ if TYPE_CHECKING:
 _STEPS_PER_COMMIT: Final = 50
 # Claims, takeovers and forced ends lock the row for an update, and so they skip it or wait.
 _CHECK_OWNER: Final = """
-    SELECT 1 FROM effactor_runs WHERE id = $1 AND owner = $2 AND epoch = $3 {FOR_KEY_SHARE}
+    SELECT id, owner, epoch FROM effactor_runs WHERE id = $1 {FOR_KEY_SHARE}
 """
 
 
@@ -81,23 +80,11 @@ class StepHost(Protocol):
         ...
 
 
-class _ItemToSend(NamedTuple):
-    run: str
-    kind: InboxKind
-    key: str = ""
-    body: str = ""
-
-
-class _StepResult(NamedTuple):
-    outcome: StepOutcome
-    items: Sequence[_ItemToSend] = ()
-
-
 @dataclass(slots=True, eq=False)
 class _QueuedStep:
+    step: DurableStep
     ownership: Ownership
-    perform: Callable[[], Transaction[_StepResult]]
-    starts_run: bool
+    start: ChildStart | None  # if it is a `StartRun`
     is_done: bool = False
     outcome: StepOutcome | None = None  # stays None if the replica has lost the run
 
@@ -110,8 +97,9 @@ class _StepLine:
 
 
 class _CommittedSteps(NamedTuple):
-    outcomes: dict[_QueuedStep, StepOutcome]
+    outcomes: dict[str, StepOutcome]  # by the key of the step
     arrivals: list[Arrival]
+    owners: frozenset[Ownership] = frozenset()  # those that still count
 
 
 @final
@@ -133,18 +121,14 @@ class EngineSteps:
             StoreFailed: If it is to be performed again.
         """
         operation = step.operation
-        name = f"run {ownership.run}"
-        perform: Callable[[], Transaction[_StepResult]]
+        start = None
         if isinstance(operation, StartRun):
-            starter = Starter(ownership.run, step.key, operation.is_awaited)
-            perform = partial(self._start, run_to_start(step, self._programs), starter)
-        elif isinstance(operation, CancelRun):
-            perform = partial(self._cancel, operation.child)
-        else:
-            assert isinstance(operation, PermitStep)
+            new = run_to_start(step, self._programs)
+            start = ChildStart(new, ownership.run, step.key, operation.is_awaited)
+        name = f"run {ownership.run}"
+        if isinstance(operation, PermitStep):
             name = f"limit {operation.limit_name}"
-            perform = partial(self._take_or_return, operation, step.key, ownership)
-        queued = _QueuedStep(ownership, perform, starts_run=isinstance(operation, StartRun))
+        queued = _QueuedStep(step, ownership, start)
         await self._wait_in_line(name, queued)
         if queued.outcome is None:
             raise LostRun(ownership.run)
@@ -180,58 +164,70 @@ class EngineSteps:
         except BaseException:
             database.hints.send(DUE)  # it may be stored, and its repetition would announce nothing
             raise
-        for step in steps:
-            line.steps.pop(step, None)
-            step.is_done = True
-            step.outcome = committed.outcomes.get(step)
+        for queued in steps:
+            line.steps.pop(queued, None)
+            queued.is_done = True
+            if queued.ownership in committed.owners:
+                queued.outcome = committed.outcomes[queued.step.key]
         self.announce(committed.arrivals)
-        if any(step.starts_run for step in steps):
+        if any(queued.start is not None for queued in steps):
             database.hints.send(DUE)
 
     # ------------------------------------------------------------ the transactions
 
     def _perform_all(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
-        is_owned: dict[Ownership, bool] = {}
-        for ownership in dict.fromkeys(step.ownership for step in steps):
-            is_owned[ownership] = bool((yield from execute(_CHECK_OWNER, *ownership)))
-        outcomes: dict[_QueuedStep, StepOutcome] = {}
-        items: list[_ItemToSend] = []
-        for step in steps:
-            if is_owned[step.ownership]:
-                result = yield from step.perform()
-                outcomes[step] = result.outcome
-                items += result.items
-        arrivals = yield from _send_all(items, self._host.now())
+        runs = dict.fromkeys((queued.ownership.run,) for queued in steps)
+        rows = yield from execute_many(_CHECK_OWNER, list(runs))
+        owners = frozenset(Ownership(*row) for row in rows)
+        owned = [queued for queued in steps if queued.ownership in owners]
+        if owned and isinstance(owned[0].step.operation, PermitStep):
+            committed = yield from self._take_and_return(owned)
+        else:
+            committed = yield from self._start_and_cancel(owned)
+        return committed._replace(owners=owners)
+
+    def _start_and_cancel(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
+        now = self._host.now()
+        outcomes: dict[str, StepOutcome] = {}
+        starts = [queued.start for queued in steps if queued.start is not None]
+        have_started = yield from children.start_all(starts, now)
+        for start in starts:
+            if start.is_awaited and start.step not in have_started:
+                outcomes[start.step] = died(self._values, id_exists(start.new.id))
+            else:
+                outcomes[start.step] = succeeded(self._values, start.new.id)
+        to_cancel: list[str] = []
+        for queued in steps:
+            if isinstance(queued.step.operation, CancelRun):
+                to_cancel.append(queued.step.operation.child)
+                outcomes[queued.step.key] = succeeded(self._values, None)
+        arrivals = yield from children.cancel(to_cancel, now)
         return _CommittedSteps(outcomes, arrivals)
 
-    def _start(self, new: RunToStart, starter: Starter) -> Transaction[_StepResult]:
-        is_of_this_step = yield from children.start(new, starter, self._host.now())
-        if starter.is_waiting and not is_of_this_step:
-            return _StepResult(died(self._values, id_exists(new.id)))
-        return _StepResult(succeeded(self._values, new.id))
-
-    def _cancel(self, child: str) -> Transaction[_StepResult]:
-        # After its exit was sent, the id may be that of a run which an operator has restarted.
-        is_awaited = yield from children.is_awaited(child)
-        items = [_ItemToSend(child, "cancel")] if is_awaited else []
-        return _StepResult(succeeded(self._values, None), items)
-
-    def _take_or_return(
-        self, operation: PermitStep, key: str, ownership: Ownership
-    ) -> Transaction[_StepResult]:
-        values = self._values
-        limit = operation.limit
+    def _take_and_return(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
         now = self._host.now()
-        request = permits.PermitRequest(limit, ownership.run, key, ownership.owner, now)
-        if isinstance(operation, ReturnPermit):
-            was_used = operation.was_used
-            grants = yield from permits.give_back(request, operation.ticket, was_used=was_used)
-            return _StepResult(succeeded(values, None), _signals_of(grants, values))
-        try:
-            usable_at, grants = yield from permits.take(request)
-        except permits.SizeConflict as conflict:
-            return _StepResult(died(values, two_sizes(limit, conflict.in_use)))
-        return _StepResult(taken(values, key, usable_at), _signals_of(grants, values))
+        values = self._values
+        takes: list[permits.PermitRequest] = []
+        returns: list[permits.PermitReturn] = []
+        for queued in steps:
+            operation = queued.step.operation
+            assert isinstance(operation, PermitStep)
+            run, owner, _epoch = queued.ownership
+            request = permits.PermitRequest(operation.limit, run, queued.step.key, owner, now)
+            if isinstance(operation, ReturnPermit):
+                returns.append(permits.PermitReturn(request, operation.ticket, operation.was_used))
+            else:
+                takes.append(request)
+        changes = yield from permits.change(takes, returns)
+        outcomes = {returned.request.key: succeeded(values, None) for returned in returns}
+        for request in takes:
+            in_use = changes.conflicts.get(request.key)
+            if in_use is None:
+                outcomes[request.key] = taken(values, request.key, changes.usable_at[request.key])
+            else:
+                outcomes[request.key] = died(values, two_sizes(request.limit, in_use))
+        arrivals = yield from _send_permits(changes.grants, values, now)
+        return _CommittedSteps(outcomes, arrivals)
 
 
 def end_by_force(run: str, ending: Ending, values: Values, now: float) -> Transaction[bool]:
@@ -239,23 +235,17 @@ def end_by_force(run: str, ending: Ending, values: Values, now: float) -> Transa
     if not (yield from commands.abandon(run, ending, now)):
         return False
     grants = yield from permits.give_back_all(run, now)
-    yield from _send_all(_signals_of(grants, values), now)
+    yield from _send_permits(grants, values, now)
     yield from children.cancel_all(run, now)
     yield from children.tell_parent(run, ending.body, now)
     return True
 
 
-def _signals_of(grants: list[permits.Grant], values: Values) -> list[_ItemToSend]:
-    return [
-        _ItemToSend(run, "signal", permit_signal(name, ticket), permit_body(values, usable_at))
+def _send_permits(
+    grants: list[permits.Grant], values: Values, now: float
+) -> Transaction[list[Arrival]]:
+    items = [
+        NewItem(run, "signal", permit_signal(name, ticket), permit_body(values, usable_at))
         for run, name, ticket, usable_at in grants
     ]
-
-
-def _send_all(items: list[_ItemToSend], now: float) -> Transaction[list[Arrival]]:
-    arrivals: list[Arrival] = []
-    for item in sorted(items, key=lambda item: item.run):
-        number = yield from inbox.send(*item, now)
-        if number is not None:
-            arrivals.append(Arrival(item.run, number))
-    return arrivals
+    return (yield from inbox.send_all(items, now))

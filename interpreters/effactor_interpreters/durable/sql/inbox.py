@@ -17,7 +17,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.storage.transactions import as_key, execute
+from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -37,7 +37,7 @@ _COUNT_ITEM: Final = """
         strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
         wake = CASE WHEN owner IS NOT NULL OR wake < $2 THEN wake ELSE $2 END
     WHERE id = $1 AND state IN ('running', 'stuck')
-    RETURNING inbox_count
+    RETURNING id, inbox_count
 """
 _INSERT_ITEM: Final = """
     INSERT INTO effactor_inbox (run, n, at, kind, key, body) VALUES ($1, $2, $3, $4, $5, $6)
@@ -69,14 +69,45 @@ class InboxItem(NamedTuple):
     body: str
 
 
+class NewItem(NamedTuple):
+    """An item that is to be sent to a *run*."""
+
+    run: str
+    kind: InboxKind
+    key: str = ""
+    body: str = ""
+
+
+class Arrival(NamedTuple):
+    """The number of a new item of a run, of which its owner should learn after the commit."""
+
+    run: str
+    number: int
+
+
 def send(run: str, kind: InboxKind, key: str, body: str, now: float) -> Transaction[int | None]:
     """Put an item into the inbox, and return its number; None unless the run is unfinished."""
-    rows = yield from execute(_COUNT_ITEM, run, now, is_reserved(key))
-    if not rows:
-        return None
-    number: int = rows[0][0]
-    yield from execute(_INSERT_ITEM, run, number, now, kind, key, body)
-    return number
+    arrivals = yield from send_all([NewItem(run, kind, key, body)], now)
+    return arrivals[0].number if arrivals else None
+
+
+def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[Arrival]]:
+    """Send items to those of their runs that are unfinished.
+
+    The runs are locked in the order of their ids, so two senders do not wait for each other.
+    """
+    by_run: dict[str, deque[NewItem]] = {}
+    counts: list[tuple[object, ...]] = []
+    for item in sorted(items, key=lambda item: item.run):
+        by_run.setdefault(item.run, deque()).append(item)
+        counts.append((item.run, now, is_reserved(item.key)))
+    arrivals = [Arrival(*row) for row in (yield from execute_many(_COUNT_ITEM, counts))]
+    rows: list[tuple[object, ...]] = []
+    for run, number in arrivals:
+        item = by_run[run].popleft()
+        rows.append((run, number, now, item.kind, item.key, item.body))
+    yield from execute_many(_INSERT_ITEM, rows)
+    return arrivals
 
 
 def lock_run(run: str) -> Transaction[str]:

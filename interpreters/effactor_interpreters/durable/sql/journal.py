@@ -16,10 +16,10 @@ from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
 from effactor_interpreters.durable.sql.ownership import LostRun
-from effactor_interpreters.storage.transactions import as_text, execute
+from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.sql.ownership import Ownership
@@ -270,10 +270,15 @@ def finish(ended: RunEnd, now: float) -> Transaction[list[str]]:
 
 def write_events(run: str, events: Sequence[JournalEvent], waits: str = "[]") -> Transaction[None]:
     """Store events of a run whose row is locked. The last one gets the *waits*."""
-    for event in events:
-        row = _row(run, event, waits if event is events[-1] else "[]")
-        if not (yield from execute(_WRITE_EVENT, *row)):
-            raise LostRun(run)
+    rows = [_row(run, event, waits if event is events[-1] else "[]") for event in events]
+    if len((yield from execute_many(_WRITE_EVENT, rows))) < len(rows):
+        raise LostRun(run)
+
+
+def write_starts(calls: Mapping[str, ProgramCall], now: float) -> Transaction[None]:
+    """Store the first events of new runs, whose ids are the keys."""
+    rows = [_row(run, start_event(call, now), "[]") for run, call in calls.items()]
+    yield from execute_many(_WRITE_EVENT, rows)
 
 
 def _row(run: str, event: JournalEvent, waits: str) -> tuple[object, ...]:

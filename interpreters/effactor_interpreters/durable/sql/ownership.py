@@ -73,7 +73,7 @@ _CLAIM: Final = f"""
     UPDATE effactor_runs SET owner = $1, epoch = epoch + 1
     WHERE id IN (SELECT id FROM due)
     RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
-        progress
+        progress, state <> 'running' OR refused_by <> '' OR reason <> ''
 """  # noqa: S608 - of constants
 _NEWS: Final = f"""
     SELECT NULL, (
@@ -127,6 +127,7 @@ class Claim(NamedTuple):
     strikes: int = 0
     difference: str = ""
     progress: str | None = None
+    was_refused: bool = False  # whether its row still says that other code has not fitted it
 
 
 class News(NamedTuple):

@@ -55,6 +55,16 @@ _IDLE_SECONDS_PER_EVENT: Final = 0.01  # more, because a long history is costly 
 _LONGEST_SLEEP: Final = 86_400.0  # seconds; then a replay lets new code change the timers
 # Virtual time passes at no cost, so a long run would be replayed for each of its timers.
 _LONGEST_EVICTED_IN_SIMULATION: Final = 50  # events
+_SHORT_HISTORY: Final = 100  # events
+_CROWDED_SECONDS_PER_EVENT: Final = 0.001
+
+
+def _seconds_when_crowded(history: int) -> float:
+    """Return for how long a run may wait in memory while others need the room.
+
+    A parent's own children crowd the replica. If it left at once, each exit would replay it.
+    """
+    return 0.0 if history <= _SHORT_HISTORY else history * _CROWDED_SECONDS_PER_EVENT
 
 
 class _OwnedRun(NamedTuple):
@@ -409,9 +419,9 @@ class Replica:
         if self.environment.observers:
             return math.inf  # the crash sweep follows the machine, and replays the journal itself
         if self.database.poll_interval == math.inf and history > _LONGEST_EVICTED_IN_SIMULATION:
-            return 0.0 if self._room <= 0 else math.inf
+            return _seconds_when_crowded(history) if self._room <= 0 else math.inf
         if len(self._runs) > MAX_RUNS // 2:
-            return 0.0
+            return _seconds_when_crowded(history)
         return _IDLE_SECONDS + history * _IDLE_SECONDS_PER_EVENT
 
     def wake_time(self, due: float | None) -> float | None:
