@@ -1,8 +1,8 @@
 """Bills 5,000 customers on two replicas, kills one, and audits the payments.
 
 `make demo-postgres` runs this script. EFFACTOR_STORE is the URL of Postgres, where the demo creates
-a schema and drops it; without a URL it uses SQLite. CUSTOMERS is their number. The exit status is 1
-unless each customer has paid once.
+a schema and drops it; without a URL it uses SQLite. CUSTOMERS is their number, and LEASE the
+seconds until the takeover. The exit status is 1 unless each customer has paid once.
 """
 
 import asyncio
@@ -28,7 +28,6 @@ DAY = "2030-01-01"
 SETTINGS = {
     "WEBHOOK_TIMEOUT": "2",
     "RETRY_AFTER_DAYS": "0.00001",  # about a second
-    "LEASE": "3",
     "NO_PROXY": "127.0.0.1",
 }
 WEBHOOK_SENDERS = 8
