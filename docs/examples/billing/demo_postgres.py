@@ -17,6 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from uuid import uuid4
 
+import asyncpg
 import httpx
 import uvicorn
 from fastapi import FastAPI, Request, Response
@@ -48,8 +49,6 @@ async def empty_database() -> AsyncGenerator[str]:
         with TemporaryDirectory() as folder:
             yield f"{folder}/billing.db"
         return
-    import asyncpg  # noqa: PLC0415 - SQLite does not need it
-
     schema = f"billing_demo_{uuid4().hex[:12]}"
     connection = await asyncpg.connect(url)
     try:

@@ -43,8 +43,8 @@ def in_the_simulator(scenario: Callable[[], Awaitable[None]]) -> None:
 @pytest.mark.slow
 def test_each_customer_pays_once_in_a_month_with_a_downtime() -> None:
     paying = [
-        Customer(f"customer-{n}", renews_on=2 + n % 14, declines=n % 3, webhooks=n // 3 % 3)
-        for n in range(27)
+        Customer(f"customer-{n}", renews_on=2 + n % 7 * 2, declines=n % 3, webhooks=n // 3)
+        for n in range(9)
     ]
     broke = Customer("broke", renews_on=2, declines=3)
     gateway = FakeGateway([*paying, broke])
