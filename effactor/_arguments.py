@@ -113,6 +113,8 @@ def seconds(where: str, argument: str, value: object) -> float | None:
 
 def time_left(where: str, argument: str, value: object) -> float:
     """Return the time until something is due, in seconds; 0 if it is overdue."""
+    if (type(value) is float or type(value) is int) and 0 <= value <= _LARGEST:
+        return value  # the usual case needs no further checks
     return max(in_seconds(where, argument, value, least=-_LARGEST), 0)
 
 
