@@ -6,12 +6,17 @@ Invariants:
   is not reset when it comes back.
 * A connection on which a statement has failed or was canceled is cut. asyncpg would wait for the
   server to confirm the cancellation, which a frozen server never does.
+* Borrowers are served in order, and wait for as long as the server answers those before them. The
+  pool of asyncpg lets a newcomer overtake, and its timeout would take a long line for a lost
+  server. All connections would then be replaced, which makes the line longer.
 * A forked child makes its own connections, and leaves those of its parent alone.
 """
 
 from __future__ import annotations
 
 import asyncio
+import math
+from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Protocol, final
 
@@ -66,6 +71,49 @@ async def _keep_session(_connection: object) -> None:
 
 
 @final
+class _BorrowerLine:
+    """Those who wait for a connection.
+
+    Attributes:
+        last_answer: When a connection last came back in good order, on the clock of the loop.
+    """
+
+    def __init__(self, size: int) -> None:
+        self.last_answer = -math.inf
+        self._free = size
+        self._turns: deque[asyncio.Future[None]] = deque()
+
+    async def enter(self, timeout: float) -> float:
+        """Wait for a turn, unless the server is silent for *timeout*; return the time left."""
+        if self._free:
+            self._free -= 1
+            return timeout
+        loop = asyncio.get_running_loop()
+        began = loop.time()
+        turn: asyncio.Future[None] = loop.create_future()
+        self._turns.append(turn)
+        try:
+            while (seconds := max(began, self.last_answer) + timeout - loop.time()) > 0:
+                if turn.done():
+                    return seconds
+                await asyncio.wait([turn], timeout=seconds)
+            raise TimeoutError
+        except BaseException:
+            if not turn.cancel():
+                self.leave()
+            raise
+
+    def leave(self) -> None:
+        """Pass a turn to the next one."""
+        while self._turns:
+            turn = self._turns.popleft()
+            if not turn.cancelled():
+                turn.set_result(None)
+                return
+        self._free += 1
+
+
+@final
 class ConnectionPool:
     """Lends connections. It makes them when they are needed."""
 
@@ -75,12 +123,17 @@ class ConnectionPool:
         self._size = size
         self._pool: _AsyncpgPool | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._line = _BorrowerLine(size)
         self._borrowers = 0
         self._is_closed = False
         watch_forks(self)
 
     async def acquire(self, timeout: float) -> AsyncpgConnection:
-        """Borrow a connection. Give it back with `release` or `cut`."""
+        """Borrow a connection. Give it back with `release` or `cut`.
+
+        Raises:
+            TimeoutError: If for *timeout* seconds none can be made, and none is released.
+        """
         loop = asyncio.get_running_loop()
         if self._pool is None or self._loop is not loop:
             self._terminate()
@@ -90,19 +143,22 @@ class ConnectionPool:
             )
             self._pool = pool
             self._loop = loop
+            self._line = _BorrowerLine(self._size)
         self._borrowers += 1
         try:
-            return await self._pool.acquire(timeout=timeout)
+            return await _acquire_in_turn(self._pool, self._line, timeout)
         except BaseException:
             self._borrower_left()
             raise
 
     async def release(self, connection: AsyncpgConnection) -> None:
         """Take back a connection that is in no transaction."""
+        self._line.last_answer = asyncio.get_running_loop().time()
         try:
             if self._pool is not None:
                 await self._pool.release(connection)
         finally:
+            self._line.leave()
             self._borrower_left()
 
     def cut(self, connection: AsyncpgConnection) -> None:
@@ -110,6 +166,7 @@ class ConnectionPool:
         # asyncpg refuses each call on a connection that the server has closed already.
         with suppress(Exception):
             connection.terminate()
+        self._line.leave()
         self._borrower_left()
 
     async def expire(self) -> None:
@@ -145,3 +202,14 @@ class ConnectionPool:
         if pool is not None:
             with suppress(RuntimeError):  # its loop is closed
                 pool.terminate()
+
+
+async def _acquire_in_turn(
+    pool: _AsyncpgPool, line: _BorrowerLine, timeout: float
+) -> AsyncpgConnection:
+    seconds_left = await line.enter(timeout)
+    try:
+        return await pool.acquire(timeout=seconds_left)
+    except BaseException:
+        line.leave()
+        raise
