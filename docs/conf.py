@@ -110,7 +110,7 @@ _aliases = [
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
     *("VirtualAskOptions", "VirtualStreamOptions"),
     *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),
-    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published", "Duration", "StoredValue"),
+    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
 ]
 nitpick_ignore_regex = [
     (r"py:.*", rf"({'|'.join(_elsewhere)})(\..+)?"),
@@ -257,8 +257,7 @@ def shorten_types_of_signatures(
 
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
     """Let these pages be in no table of contents: other pages link to them."""
-    pages = r"reference/|examples/|help/migrate-from-autogen|CHANGELOG|CONTRIBUTING|SECURITY"
-    if re.match(pages, app.env.docname):
+    if re.match(r"reference/|examples/|CHANGELOG|CONTRIBUTING|SECURITY", app.env.docname):
         app.env.metadata[app.env.docname]["orphan"] = True
 
 

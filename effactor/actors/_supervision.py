@@ -16,14 +16,7 @@ from typing import Any, ClassVar, Final, Literal, cast, final
 
 from typing_extensions import TypeIs, override
 
-from effactor._arguments import (
-    Duration,
-    check_choice,
-    check_plain,
-    check_type,
-    count,
-    in_seconds,
-)
+from effactor._arguments import check_choice, check_plain, check_type, count, number
 from effactor._quoting import quoted
 from effactor.errors import is_one_of
 from effactor.schedules._schedule import Schedule
@@ -96,7 +89,7 @@ class SupervisorStrategy:
     """Whether restarts are counted per supervisor, not per child."""
 
     max_restarts: int | None = None
-    within_seconds: Duration = 60.0
+    within_seconds: float = 60.0
     decider: Decider = restart_or_escalate
     backoff: Schedule[Any] | None = None
 
@@ -106,8 +99,7 @@ class SupervisorStrategy:
         if self.max_restarts is not None:
             count(name, "max_restarts", self.max_restarts, 0, hint="; None for no limit")
         if self.within_seconds != math.inf:
-            window = in_seconds(name, "within_seconds", self.within_seconds, above=True)
-            object.__setattr__(self, "within_seconds", window)
+            number(name, "within_seconds", self.within_seconds, above=True)
         decider = self.decider
         if _is_table(decider):
             # A copy: the caller's dict may change, a value must not.
@@ -279,7 +271,7 @@ class AfterIdle:
         seconds: The time without a message, greater than 0.
     """
 
-    seconds: Duration
+    seconds: float
 
     def __post_init__(self) -> None:
         """Check the field.
@@ -287,8 +279,7 @@ class AfterIdle:
         Raises:
             ValueError: If `seconds` is not greater than 0, or not finite.
         """
-        seconds = in_seconds("AfterIdle", "seconds", self.seconds, above=True)
-        object.__setattr__(self, "seconds", seconds)
+        number("AfterIdle", "seconds", self.seconds, above=True)
 
 
 StopPolicy = StopMode | AfterMessage | AfterIdle
@@ -313,7 +304,7 @@ class When:
 
     condition: Callable[[], bool | Awaitable[bool]]
     then: ShutdownMode = "drain"
-    poll: Duration = 0.05
+    poll: float = 0.05
 
     def __post_init__(self) -> None:
         """Check the fields.
@@ -325,7 +316,7 @@ class When:
         hint = "; write When(lambda: ...)"
         check_type("When", "condition", self.condition, Callable, expected, hint)
         check_choice("When", "then", self.then, _SHUTDOWN_MODES)
-        object.__setattr__(self, "poll", in_seconds("When", "poll", self.poll, above=True))
+        number("When", "poll", self.poll, above=True)
 
 
 def check_shutdown_mode(mode: object) -> None:

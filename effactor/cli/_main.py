@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from importlib import import_module
 from typing import Final, NamedTuple
@@ -31,9 +30,6 @@ _COMMANDS: Final = {
     "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
     "topics": _Subcommand("_topics", "Show the state of topics on a Redis server."),
 }
-
-
-_PASSWORD: Final = re.compile(r"(?<=://)(?!user:password@)\S*:\S*(?=@)|(?<=password=)[^\s&'\")]+")
 
 
 class _LazyGroup(click.Group):
@@ -116,8 +112,7 @@ def _run_command(arguments: Sequence[str] | None) -> int:
 
 
 def _one_line(error: click.ClickException) -> str:
-    # click quotes an argument that is in the wrong place, and that may be the URL of a server.
-    text = _PASSWORD.sub("***", " ".join(error.format_message().split()))
+    text = " ".join(error.format_message().split())
     context = getattr(error, "ctx", None)
     if not isinstance(context, click.Context):
         return f"effactor: {text}"

@@ -12,13 +12,14 @@ from uuid import uuid4
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor.interpreters import Durable, simulate
-from effactor_interpreters.durable.sql.engine import SqlEngine
+from effactor_interpreters.durable.sql_engine import SqlEngine
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
 
     from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.journal import Journal
 
 P = ParamSpec("P")
 
@@ -118,15 +119,15 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
         return SUSPENDED
 
 
-def engine_of(durable: Durable) -> SqlEngine:
+def journal_of(durable: Durable) -> Journal:
     engine = durable._engine  # pyright: ignore[reportPrivateUsage]
     assert isinstance(engine, SqlEngine)
-    return engine
+    return engine.journal
 
 
 async def events_of(durable: Durable, run: str = "r") -> list[JournalEvent]:
     """Read the journal of a run on SQLite."""
-    return (await engine_of(durable).events(run)).events
+    return (await journal_of(durable).events(run)).events
 
 
 async def until(is_true: Callable[[], Any]) -> None:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
@@ -98,7 +97,7 @@ class AgentActors:
         self,
         agents: AgentInstances,
         observer: Observer,
-        idle_seconds: Duration | None,
+        idle_seconds: float | None,
         middlewares: Sequence[Middleware],
     ) -> None:
         self.held: HeldMessages = HeldMessages()

@@ -10,7 +10,6 @@ from typing import Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, to_seconds
 from effactor._quoting import error_text, quoted
 from effactor.faults._budget import Faults
 from effactor.programs._buggify import decides
@@ -287,7 +286,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: Duration = 0.0,
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -301,7 +300,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: Duration = 0.0,
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -315,7 +314,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: Duration = 0.0,
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -328,7 +327,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: Duration = 0.0,
+    max_delay: float = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -367,7 +366,6 @@ def simulate(
     scenario = as_scenario("simulate", scenario)
     check_seed("simulate", seed)
     check_count("simulate", "max_steps", max_steps)
-    max_delay = to_seconds(max_delay)
     given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
     conditions = given.checked("simulate")
     with guarded():
