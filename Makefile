@@ -8,6 +8,7 @@ PYTEST_ARGS ?=
 
 # Stamps: an installation that failed half-way leaves none and is done again.
 USER_READY := $(VENV)/.ready-to-use
+WEB_READY := $(VENV)/.ready-to-serve
 PACKAGE_READY := $(VENV)/.ready-for-groups
 # The stamps of dependency groups of pyproject.toml: $(call groups,test lint)
 groups = $(addprefix $(VENV)/.group-,$(1))
@@ -22,7 +23,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench bench-resolves clean
+.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-postgres demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench bench-resolves clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -31,6 +32,7 @@ help:
 	@echo "make demo-tickets  send 2,000 requests to the ticket service, and kill it in the middle"
 	@echo "make demo-redis  run the shop as processes over Redis, and kill one of them"
 	@echo "make demo-kafka  run the bank as two workers over Kafka, and kill one of them"
+	@echo "make demo-postgres  bill 5,000 customers on two replicas, and kill one of them"
 	@echo "make demo-temporal  run the checkout on two workers of Temporal, and kill one of them"
 	@echo "make test    run the quick tests and the examples of the README"
 	@echo "make test-all  run all other tests, the code blocks of the docs and the notebooks"
@@ -59,6 +61,11 @@ $(USER_READY): pyproject.toml | $(VENV)/bin/python
 	$(VENV)/bin/python -m pip install --quiet --editable ".[cli,kafka,postgres,redis,temporal,topics,yaml]"
 	@touch $@
 
+# What the billing example needs besides.
+$(WEB_READY): $(USER_READY)
+	$(VENV)/bin/python -m pip install --quiet cronsim fastapi httpx uvicorn
+	@touch $@
+
 # Debian's pip does not know --group; pip learned it in 25.1.
 $(PACKAGE_READY): pyproject.toml | $(VENV)/bin/python
 	$(VENV)/bin/python -m pip install --quiet "pip>=25.1" --editable .
@@ -71,7 +78,7 @@ $(call groups,core test lint docs bench): $(VENV)/.group-%: $(PACKAGE_READY)
 
 $(EVERYTHING): $(PACKAGE_READY)
 	$(VENV)/bin/python -m pip install --quiet --group dev
-	@touch $(USER_READY) $(call groups,core test lint docs) $@
+	@touch $(USER_READY) $(WEB_READY) $(call groups,core test lint docs) $@
 
 setup: $(EVERYTHING)
 
@@ -152,6 +159,11 @@ demo-redis: $(USER_READY) redis-server
 
 demo-kafka: $(USER_READY) kafka
 	@python tests/support/kafka_node.py python docs/examples/transfers/demo_kafka.py
+
+# With EFFACTOR_STORE=postgresql://..., it needs no server of its own. CUSTOMERS=300 makes it quicker.
+demo-postgres: $(WEB_READY) $(if $(EFFACTOR_STORE),,postgres)
+	@$(if $(EFFACTOR_STORE),,python tests/support/postgres_node.py) \
+		python docs/examples/billing/demo_postgres.py
 
 demo-temporal: $(USER_READY) postgres temporal
 	@python tests/support/postgres_node.py python tests/support/temporal_node.py \

@@ -1,6 +1,7 @@
 """What production uses: timeouts, bounded mailboxes, middleware, pools, names.
 
-Each row compares with a classic asyncio actor that does the same work.
+Each row compares with a classic asyncio actor that does the same work. The targets for asks with
+these settings are those under load, in `load`.
 """
 
 from __future__ import annotations
@@ -141,9 +142,9 @@ async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
     await stop_all([other])
     shown = {"async": "async def", "def": "def"}
     made: list[Row] = []
-    for kind, target in (("async", 8), ("def", None)):
+    for kind in ("async", "def"):
         what = f"ask with timeout=5, {shown[kind]}, against asyncio.timeout"
-        made.append(speedup(TOPIC, what, measured, f"timeout, {kind}", "classic timeout", target))
+        made.append(speedup(TOPIC, what, measured, f"timeout, {kind}", "classic timeout"))
     for kind in ("async", "def"):
         what = f"ask, {shown[kind]}, while another ask has a timeout"
         made.append(overhead(TOPIC, what, measured, f"beside, {kind}", kind, 1.1))
@@ -155,24 +156,22 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
     rounds = effort.times(10)
     message = Get(1)
     get = AwaitedState().get
-    kinds: dict[str, tuple[Any, ClassicActor, float, float]] = {
+    kinds: dict[str, tuple[Any, ClassicActor, float]] = {
         "MemoryMailbox(1000)": (
             await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM)),
             Bounded(get, ROOM),
-            0.3,
             2,
         ),
         "one middleware": (
             await system.spawn(Awaited, middlewares=[Layer()]),
             layered(),
-            0.5,  # it gets an envelope with sender, id and deadline, a classic layer does not
             3,
         ),
-        "pool(C, 4)": (await system.spawn(pool(Awaited, 4)), Pooled(get), 1, 2),
-        "concurrency=4": (await system.spawn(Awaited, concurrency=4), Pooled(get), 1, 2),
+        "pool(C, 4)": (await system.spawn(pool(Awaited, 4)), Pooled(get), 2),
+        "concurrency=4": (await system.spawn(Awaited, concurrency=4), Pooled(get), 2),
     }
     made: list[Row] = []
-    for kind, (ref, other, for_ask, for_tell) in kinds.items():
+    for kind, (ref, other, for_tell) in kinds.items():
 
         def asks(name: str, to: Any) -> Case:
             return Case(name, n, lambda: one_by_one(to.ask, message, n))
@@ -189,7 +188,7 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
         )
         await stop_all([other])
         made += [
-            overhead(TOPIC, f"{kind}: ask", measured, "ask", "classic ask", for_ask),
+            overhead(TOPIC, f"{kind}: ask", measured, "ask", "classic ask"),
             overhead(TOPIC, f"{kind}: tell", measured, "tell", "classic tell", for_tell),
         ]
     return made

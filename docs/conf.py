@@ -110,7 +110,7 @@ _aliases = [
     *("Actors", "Contents", "State", "Streaming", "Built", "Method", "Sending"),
     *("VirtualAskOptions", "VirtualStreamOptions"),
     *("AskingChild", "AskingSeveral", "StreamingChild", "Times", "Target"),
-    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published"),
+    *("Key", "Plain", "GroupMember", "Sink", "LogLevel", "Published", "Duration", "StoredValue"),
 ]
 nitpick_ignore_regex = [
     (r"py:.*", rf"({'|'.join(_elsewhere)})(\..+)?"),
@@ -257,7 +257,8 @@ def shorten_types_of_signatures(
 
 def keep_out_of_sidebar(app: Sphinx, _doctree: nodes.document) -> None:
     """Let these pages be in no table of contents: other pages link to them."""
-    if re.match(r"reference/|examples/|CHANGELOG|CONTRIBUTING|SECURITY", app.env.docname):
+    pages = r"reference/|examples/|help/migrate-from-autogen|CHANGELOG|CONTRIBUTING|SECURITY"
+    if re.match(pages, app.env.docname):
         app.env.metadata[app.env.docname]["orphan"] = True
 
 

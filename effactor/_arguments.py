@@ -1,14 +1,20 @@
-"""Check arguments: counts, seconds and other numbers, and types."""
+"""Check arguments: counts, durations and other numbers, and types."""
 
 from __future__ import annotations
 
 import math
 import sys
 from collections.abc import Callable, Iterable
+from datetime import timedelta
 from inspect import iscoroutinefunction
-from typing import Any
+from typing import Any, Final, TypeAlias
 
 from effactor._quoting import quoted
+
+Duration: TypeAlias = float | timedelta
+"""A length of time in a public signature: seconds, or a `timedelta`. Inside, it is seconds."""
+
+_LARGEST: Final = sys.float_info.max
 
 
 def count(
@@ -37,45 +43,88 @@ def number(
     argument: str,
     value: object,
     *,
-    kind: str = "number of seconds",
+    kind: str,
     least: float = 0,
     above: bool = False,
-    most: float = sys.float_info.max,
+    most: float = _LARGEST,
     others: str = "",
 ) -> float:
-    """Return *value* if it is a finite number within bounds.
+    """Return *value* if it is a finite number within bounds. For a duration, use `in_seconds`.
 
     Args:
         above: Whether it must be more than *least*.
         others: For the error: which other values the caller accepts, such as `" or None"`.
     """
     if isinstance(value, bool) or not isinstance(value, int | float):
-        hint = "; give its total_seconds()" if hasattr(value, "total_seconds") else ""
-        raise TypeError(f"{where}: {argument} must be a {kind}, got {quoted(value)}{hint}")
-    is_large_enough = value > least if above else value >= least
-    if is_large_enough and value <= most:
+        raise TypeError(f"{where}: {argument} must be a {kind}, got {quoted(value)}")
+    if (value > least if above else value >= least) and value <= most:
         return value
-    if most != sys.float_info.max:
-        bounds = f"from {least:g} to {most:g}"
-    elif above:
-        bounds = f"> {least:g}"
-    else:
-        bounds = f">= {least:g}"
+    bounds = _bounds(least, most, above=above)
     raise ValueError(
-        f"{where}: {argument} must be a finite {kind} {bounds}{others}, got {quoted(value)}"
+        f"{where}: {argument} must be a finite {kind}{bounds}{others}, got {quoted(value)}"
     )
 
 
+def _bounds(least: float, most: float, *, above: bool) -> str:
+    if most != _LARGEST:
+        return f" from {least:g} to {most:g}"
+    if least == -_LARGEST:
+        return ""
+    return f" > {least:g}" if above else f" >= {least:g}"
+
+
+def in_seconds(
+    where: str,
+    argument: str,
+    value: object,
+    *,
+    least: float = 0,
+    above: bool = False,
+    most: float = _LARGEST,
+    others: str = "",
+) -> float:
+    """Return a `Duration` in seconds, if it is finite and within bounds, as for `number`."""
+    if isinstance(value, (float, int)) and not isinstance(value, bool):
+        length = value
+    elif isinstance(value, timedelta):
+        length = value.total_seconds()
+    else:
+        raise TypeError(
+            f"{where}: {argument} must be a number of seconds or a timedelta, got {quoted(value)}"
+        )
+    if (length > least if above else length >= least) and length <= most:
+        return length
+    bounds = _bounds(least, most, above=above)
+    raise ValueError(
+        f"{where}: {argument} must be a finite number of seconds{bounds}{others}, got "
+        f"{quoted(value)}"
+    )
+
+
+def to_seconds(duration: Duration) -> float:
+    """Return a duration in seconds without checking it, for one that is checked elsewhere."""
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
 def seconds(where: str, argument: str, value: object) -> float | None:
-    """Return *value* if it is None or a finite number of seconds, at least 0."""
-    return None if value is None else number(where, argument, value, others=" or None")
+    """Return None, or a duration of at least 0 in seconds."""
+    return None if value is None else in_seconds(where, argument, value, others=" or None")
 
 
-def waiting_time(where: str, value: float | None, argument: str = "timeout") -> float | None:
-    """Return *value* if it says how long an ask waits: None, a duration, or infinity for ever."""
-    if value is None or value == math.inf:
-        return value
-    return number(where, argument, value, others=", math.inf for ever, or None")
+def time_left(where: str, argument: str, value: object) -> float:
+    """Return the time until something is due, in seconds; 0 if it is overdue."""
+    if (type(value) is float or type(value) is int) and 0 <= value <= _LARGEST:
+        return value  # the usual case needs no further checks
+    return max(in_seconds(where, argument, value, least=-_LARGEST), 0)
+
+
+def waiting_time(where: str, value: Duration | None, argument: str = "timeout") -> float | None:
+    """Return how long an ask waits: None, a duration in seconds, or infinity for ever."""
+    if value is None:
+        return None
+    if value == math.inf:
+        return math.inf
+    return in_seconds(where, argument, value, others=", math.inf for ever, or None")
 
 
 def check_type(

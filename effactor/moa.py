@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, final, overload
 
-from effactor._arguments import check_type, count, seconds
+from effactor._arguments import Duration, check_type, count, seconds
 from effactor._lazy import public_names
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
@@ -80,20 +80,20 @@ def moa_layer(
     proposers: Iterable[Member],
     aggregator: Callable[[], Actor[Assignment[Any, LayerOutput[R]]]] | Flow[Any, LayerOutput[R]],
     min_success: int = 1,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> LayerFlow[R]: ...
 @overload
 def moa_layer(
     proposers: Iterable[Member],
     aggregator: Callable[[], Actor[Assignment[Any, R]]] | Flow[Any, R],
     min_success: int = 1,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> LayerFlow[R]: ...
 def moa_layer(
     proposers: Iterable[Member],
     aggregator: Member,
     min_success: int = 1,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Flow[Any, LayerOutput[Any]]:
     """Create a layer: several agents propose concurrently, and one agent aggregates.
 
@@ -120,7 +120,7 @@ def moa_layer(
     if not members:
         raise ValueError("moa_layer: proposers must not be empty")
     count("moa_layer", "min_success", min_success, most=len(members))
-    seconds("moa_layer", "timeout", timeout)
+    timeout = seconds("moa_layer", "timeout", timeout)
     if timeout is not None:
         members = [member.timeout(timeout) for member in members]
     proposing = pure(directed).flat_map(at_least(min_success, *members))
@@ -241,7 +241,7 @@ class MoASystem:
         return self.agent_system.run_flow_stream(tree, input, run_id, **options)
 
     async def shutdown(
-        self, mode: ShutdownMode | When = "drain", timeout: float | None = 10.0
+        self, mode: ShutdownMode | When = "drain", timeout: Duration | None = 10.0
     ) -> None:
         """Stop all agents; see `ActorSystem.shutdown`.
 

@@ -18,7 +18,7 @@ from typing import (
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor._arguments import check_type
+from effactor._arguments import Duration, check_type
 from effactor._lazy import lazy_module
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
@@ -331,7 +331,7 @@ class Actor(Generic[M_contra]):
         target: Target[Any] | str,
         message: Any,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         options: SendOptions | None = None,
     ) -> Coroutine[Any, Any, Any]:
         """Ask another actor, or a new child that stops after this message.

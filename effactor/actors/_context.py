@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 
 from typing_extensions import TypeVar, Unpack
 
+from effactor._arguments import Duration
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._message import Message, Query
 from effactor.actors._ref import ActorRef, ReplyIterator
@@ -194,7 +195,7 @@ class Orchestration(Protocol):
         self, asks: Iterable[tuple[Any, Any]], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     def race(
-        self, asks: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, asks: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]:
         """Ask several actors concurrently and return the first reply.
 
@@ -241,7 +242,7 @@ class Orchestration(Protocol):
         self, a: tuple[Any, Any], b: tuple[Any, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, tuple[Any, Any]]: ...
     def zip(
-        self, a: Any, b: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, a: Any, b: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]:
         """Ask two actors concurrently. A failure interrupts the other ask.
 
@@ -322,11 +323,13 @@ class Cancellable(Protocol):
 class Scheduling(Protocol):
     """Timers of an actor. They are cancelled when the actor restarts, stops or crashes."""
 
-    def schedule_once(self, delay: float, message: M, to: ActorRef[M] | None = None) -> Cancellable:
+    def schedule_once(
+        self, delay: Duration, message: M, to: ActorRef[M] | None = None
+    ) -> Cancellable:
         """Send a message after a delay.
 
         Args:
-            delay: Seconds, at least 0. The simulator moves its clock instead of waiting.
+            delay: Seconds, or a `timedelta`. A negative one counts as 0.
             message: The message. Its sender is this actor.
             to: The receiver; None means this actor. If the receiver has stopped, the message is a
                 dead letter.
@@ -335,12 +338,12 @@ class Scheduling(Protocol):
             The timer.
 
         Raises:
-            ValueError: If *delay* is negative or not finite.
+            ValueError: If *delay* is not finite.
             ActorStopped: If this actor has stopped.
         """
         ...
 
-    def every(self, interval: float, message: M, to: ActorRef[M] | None = None) -> Cancellable:
+    def every(self, interval: Duration, message: M, to: ActorRef[M] | None = None) -> Cancellable:
         """Send a message periodically, first after one interval.
 
         The rate is fixed: a late message does not delay the next ones. At most one message of the

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, NoReturn, Protocol, Self,
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_plain, check_type, seconds
+from effactor._arguments import Duration, check_callable, check_plain, check_type, seconds
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._message import check_priority
@@ -255,7 +255,7 @@ class SendOptions:
     correlation_id: str | None = None
     headers: Mapping[str, Any] = field(default_factory=dict[str, Any])
     priority: int | None = None
-    time_to_live: float | None = None
+    time_to_live: Duration | None = None
     cancellation: CancellationToken | None = None
 
     def __post_init__(self) -> None:
@@ -276,7 +276,9 @@ class SendOptions:
             raise TypeError(
                 f"SendOptions: cancellation must be a CancellationToken, got {quoted(token)}{hint}"
             )
-        seconds("SendOptions", "time_to_live", self.time_to_live)
+        if self.time_to_live is not None:
+            time_to_live = seconds("SendOptions", "time_to_live", self.time_to_live)
+            object.__setattr__(self, "time_to_live", time_to_live)
 
     @override
     def __hash__(self) -> int:
@@ -287,7 +289,7 @@ class SendOptions:
 class Asking(TypedDict, total=False):
     """Keywords of the methods that ask, for their overloads."""
 
-    timeout: float | None
+    timeout: Duration | None
     options: SendOptions | None
 
 

@@ -13,7 +13,7 @@ from typing import Literal, Never, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, count, seconds
+from effactor._arguments import Duration, check_choice, count, seconds
 from effactor._quoting import quoted
 from effactor.actors._mailbox_order import FifoInbox, Inbox, Overflow, PriorityInbox
 
@@ -34,7 +34,7 @@ class Mailbox(ABC):
 
     threaded: bool = False
     capacity: int | None = None
-    time_to_live: float | None = None
+    time_to_live: Duration | None = None
 
     @abstractmethod
     def open(self) -> Inbox | None:
@@ -49,7 +49,8 @@ def _check(mailbox: MemoryMailbox | ThreadedMailbox, default: Overflow) -> None:
         count(where, "capacity", mailbox.capacity, hint="; use None for no limit")
     check_choice(where, "overflow", overflow, get_args(Overflow))
     check_choice(where, "order", mailbox.order, get_args(Order))
-    seconds(where, "time_to_live", mailbox.time_to_live)
+    time_to_live = seconds(where, "time_to_live", mailbox.time_to_live)
+    object.__setattr__(mailbox, "time_to_live", time_to_live)
     if mailbox.capacity is None and overflow != default:
         raise ValueError(
             f"{where}: overflow={overflow!r} needs a capacity, because a mailbox without capacity "
@@ -77,7 +78,7 @@ class MemoryMailbox(Mailbox):
     capacity: int | None = None
     overflow: Overflow = "block"
     order: Order = "fifo"
-    time_to_live: float | None = None
+    time_to_live: Duration | None = None
 
     def __post_init__(self) -> None:
         """Check the fields."""
@@ -136,7 +137,7 @@ class ThreadedMailbox(Mailbox):
 
     capacity: int | None = None
     overflow: Overflow = "reject"
-    time_to_live: float | None = None
+    time_to_live: Duration | None = None
     order: Literal["fifo"] = "fifo"
 
     threaded = True

@@ -8,6 +8,7 @@ Invariants:
 * Equality, hash, repr and pickling use only path and incarnation. So a program that holds refs can
   be compared, pickled and simulated. The binding is a cache: a system can find the actor without
   it. A ref from `ActorRef.at` or from a pickle is `Unbound`, and works only in programs.
+  That of a virtual actor is `UnboundVirtual`, which looks for a system each time it is used.
 * The hash is the same in every process, so that a set of refs has the same order in a replay.
 * `ask`, `tell` and `tell_nowait` of an instance are the binding's own methods. `__getattr__` stores
   each in a slot at its first use. The methods of these names in the class below give types and
@@ -34,7 +35,7 @@ from zlib import crc32
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor._arguments import count, waiting_time
+from effactor._arguments import Duration, count, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._envelope import Asking, SendOptions, Streaming
@@ -55,6 +56,9 @@ else:
     programs = lazy_module("effactor.programs")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
+
+VIRTUAL_ROOT = "/virtual/"
+"""The paths of virtual actors begin with it."""
 
 HowToStop = Literal["graceful", "current", "now"]
 """The `mode` of a stop, for internal signatures. Public ones list the three values."""
@@ -88,7 +92,7 @@ class Binding(Protocol):
     """The connection of a ref to an actor, made by a runtime."""
 
     def ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, Any]: ...
 
     def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None: ...
@@ -98,7 +102,7 @@ class Binding(Protocol):
     ) -> Coroutine[Any, Any, None]: ...
 
     def ask_nowait(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
     ) -> Awaitable[Any]: ...
 
     def ask_stream(
@@ -108,7 +112,7 @@ class Binding(Protocol):
     def tell_threadsafe(self, message: Any, options: SendOptions | None = None) -> None: ...
 
     def ask_threadsafe(
-        self, message: Any, timeout: float | None, options: SendOptions | None = None
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
     ) -> futures.Future[Any]: ...
 
     def stop(self, mode: HowToStop) -> Coroutine[Any, Any, None]: ...
@@ -192,7 +196,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             raise ValueError(
                 f"ActorRef.at: path must look like '/inventory' or '/shop/till', got {quoted(path)}"
             )
-        return cls(path, None, Unbound(path))
+        return cls(path, None, _unbound(path, None))
 
     if not TYPE_CHECKING:
 
@@ -228,7 +232,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     async def ask(self, message: M_contra, **how: Unpack[Asking]) -> Any: ...
     async def ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Any:
         """Send a message and wait for the reply: `reply = await ref.ask(message)`.
 
@@ -285,7 +289,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def ask_nowait(self, message: M_contra, **how: Unpack[Asking]) -> Awaitable[Any]: ...
     def ask_nowait(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Awaitable[Any]:
         """Send a message without `await` and return a future of its reply.
 
@@ -323,7 +327,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def ask_threadsafe(self, message: M_contra, **how: Unpack[Asking]) -> futures.Future[Any]: ...
     def ask_threadsafe(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> futures.Future[Any]:
         """Send a message from another thread: `ref.ask_threadsafe(message).result()`.
 
@@ -360,7 +364,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self,
         message: Any,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
     ) -> ReplyIterator[Any]:
@@ -380,7 +384,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             An async iterator. It sends the message when the first item is requested. An exception
             of the handler is raised after the earlier items.
         """
-        waiting_time("ask_stream", timeout)
+        timeout = waiting_time("ask_stream", timeout)
         if options is not None:
             arguments.check_options("ask_stream", options)
         ahead = count("ask_stream", "credits", credits)
@@ -390,7 +394,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self,
         message: Any,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
     ) -> Program[programs.Replies[Any, Any], AskFailed]:
@@ -435,7 +439,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @overload
     def free_ask(self, message: M_contra, **how: Unpack[Asking]) -> Program[Any, AskFailed]: ...
     def free_ask(
-        self, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:
         """Return `free_ask(ref, message)`."""
         return sending.free_ask(self, message, timeout=timeout, options=options)
@@ -480,7 +484,7 @@ def _is_local(path: str) -> bool:
 
 
 def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
-    return ActorRef(path, incarnation, Unbound(path))
+    return ActorRef(path, incarnation, _unbound(path, incarnation))
 
 
 def binding_of(ref: ActorRef[Any]) -> Binding:
@@ -506,20 +510,95 @@ class Unbound:
     def _refuse(self, *_arguments: object, **_options: object) -> Never:
         raise UnboundRef(self.path)
 
-    ask = _refuse
-    ask_nowait = _refuse
-    ask_stream = _refuse
-    ask_threadsafe = _refuse
-    tell = _refuse
-    tell_nowait = _refuse
-    tell_threadsafe = _refuse
-    stop = _refuse
-    stop_nowait = _refuse
-    join = _refuse
+    # They have this type so that `UnboundVirtual` can define them.
+    ask: Any = _refuse
+    ask_nowait: Any = _refuse
+    ask_stream: Any = _refuse
+    ask_threadsafe: Any = _refuse
+    tell: Any = _refuse
+    tell_nowait: Any = _refuse
+    tell_threadsafe: Any = _refuse
+    stop: Any = _refuse
+    stop_nowait: Any = _refuse
+    join: Any = _refuse
 
     @property
     def is_alive(self) -> bool:
         raise UnboundRef(self.path)
+
+
+class UnboundVirtual(Unbound):
+    """The binding of a ref to a virtual actor: each use finds the system of the running code."""
+
+    __slots__ = ()
+
+    def _bound(self, where: str) -> Any:
+        """Return the binding in the current system, or one that says that there is no actor."""
+        from effactor_interpreters.runtime.system.current_system import binding_here
+
+        return binding_here(where, ActorRef(self.path, None, self))
+
+    @override
+    async def ask(
+        self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
+    ) -> Any:
+        return await self._bound("ask").ask(message, timeout=timeout, options=options)
+
+    @override
+    async def tell(self, message: Any, options: SendOptions | None = None) -> None:
+        await self._bound("tell").tell(message, options=options)
+
+    @override
+    def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
+        self._bound("tell_nowait").tell_nowait(message, options)
+
+    @override
+    def ask_nowait(
+        self, message: Any, timeout: Duration | None, options: SendOptions | None = None
+    ) -> Any:
+        return self._bound("ask_nowait").ask_nowait(message, timeout, options)
+
+    @override
+    def ask_stream(
+        self, message: Any, timeout: float | None, ahead: int, options: SendOptions | None
+    ) -> Any:
+        return self._bound("ask_stream").ask_stream(message, timeout, ahead, options)
+
+    @override
+    async def stop(self, mode: HowToStop) -> None:
+        await self._bound("stop").stop(mode)
+
+    @override
+    def stop_nowait(self, mode: HowToStop) -> None:
+        self._bound("stop").stop_nowait(mode)
+
+    def _refuse_thread(self, *_arguments: object, **_options: object) -> Never:
+        raise RuntimeError(
+            f"the virtual actor {self.path} cannot be started from another thread; write "
+            "asyncio.run_coroutine_threadsafe(system.ask(ref, message), loop), or system.tell"
+        )
+
+    ask_threadsafe = _refuse_thread
+    tell_threadsafe = _refuse_thread
+
+    @override
+    def join(self) -> Never:
+        raise RuntimeError(
+            f"the virtual actor {self.path} has no end, because each message can start it again; "
+            "to wait until it has stopped, use deactivate of VirtualActorRegistry"
+        )
+
+    @property
+    @override
+    def is_alive(self) -> bool:
+        return True  # it can always receive messages
+
+
+def _unbound(path: str, incarnation: int | None) -> Unbound:
+    # A path with more than a class and an id is that of a virtual actor's child.
+    has_class_and_id = path.removeprefix(VIRTUAL_ROOT).count("/") == 1
+    is_virtual = incarnation is None and path.startswith(VIRTUAL_ROOT) and has_class_and_id
+    return UnboundVirtual(path) if is_virtual else Unbound(path)
 
 
 # These come last, because the modules of the operations import `ActorRef`.

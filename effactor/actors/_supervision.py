@@ -16,7 +16,14 @@ from typing import Any, ClassVar, Final, Literal, cast, final
 
 from typing_extensions import TypeIs, override
 
-from effactor._arguments import check_choice, check_plain, check_type, count, number
+from effactor._arguments import (
+    Duration,
+    check_choice,
+    check_plain,
+    check_type,
+    count,
+    in_seconds,
+)
 from effactor._quoting import quoted
 from effactor.errors import is_one_of
 from effactor.schedules._schedule import Schedule
@@ -89,7 +96,7 @@ class SupervisorStrategy:
     """Whether restarts are counted per supervisor, not per child."""
 
     max_restarts: int | None = None
-    within_seconds: float = 60.0
+    within_seconds: Duration = 60.0
     decider: Decider = restart_or_escalate
     backoff: Schedule[Any] | None = None
 
@@ -99,7 +106,8 @@ class SupervisorStrategy:
         if self.max_restarts is not None:
             count(name, "max_restarts", self.max_restarts, 0, hint="; None for no limit")
         if self.within_seconds != math.inf:
-            number(name, "within_seconds", self.within_seconds, above=True)
+            window = in_seconds(name, "within_seconds", self.within_seconds, above=True)
+            object.__setattr__(self, "within_seconds", window)
         decider = self.decider
         if _is_table(decider):
             # A copy: the caller's dict may change, a value must not.
@@ -271,7 +279,7 @@ class AfterIdle:
         seconds: The time without a message, greater than 0.
     """
 
-    seconds: float
+    seconds: Duration
 
     def __post_init__(self) -> None:
         """Check the field.
@@ -279,7 +287,8 @@ class AfterIdle:
         Raises:
             ValueError: If `seconds` is not greater than 0, or not finite.
         """
-        number("AfterIdle", "seconds", self.seconds, above=True)
+        seconds = in_seconds("AfterIdle", "seconds", self.seconds, above=True)
+        object.__setattr__(self, "seconds", seconds)
 
 
 StopPolicy = StopMode | AfterMessage | AfterIdle
@@ -304,7 +313,7 @@ class When:
 
     condition: Callable[[], bool | Awaitable[bool]]
     then: ShutdownMode = "drain"
-    poll: float = 0.05
+    poll: Duration = 0.05
 
     def __post_init__(self) -> None:
         """Check the fields.
@@ -316,7 +325,7 @@ class When:
         hint = "; write When(lambda: ...)"
         check_type("When", "condition", self.condition, Callable, expected, hint)
         check_choice("When", "then", self.then, _SHUTDOWN_MODES)
-        number("When", "poll", self.poll, above=True)
+        object.__setattr__(self, "poll", in_seconds("When", "poll", self.poll, above=True))
 
 
 def check_shutdown_mode(mode: object) -> None:

@@ -12,10 +12,10 @@ from effactor._arguments import check_type
 from effactor._module_names import module_of
 from effactor._quoting import class_of, quoted
 from effactor.actors._actor import Actor
-from effactor.actors._ref import ActorRef, Unbound
+from effactor.actors._ref import VIRTUAL_ROOT, ActorRef, UnboundVirtual
 from effactor.programs._typevars import M
 
-ROOT = "/virtual/"
+ROOT = VIRTUAL_ROOT
 
 
 class VirtualId(NamedTuple):
@@ -118,7 +118,7 @@ def kind_of(cls: type[Actor[Any]]) -> str:
 
 @final
 @dataclass(eq=False, repr=False, slots=True)
-class Address(Unbound):
+class Address(UnboundVirtual):
     """The binding of a ref to a virtual actor: it has the class, which a path does not give."""
 
     path: str
@@ -128,9 +128,13 @@ class Address(Unbound):
 def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the field's word
     """Return a ref to the virtual actor of a class and an id. Its first message starts the actor.
 
-    The ref is plain data, and belongs to no system: use it in programs, or with `system.ask`. If
-    the constructor has arguments, or the ref has been stored or pickled, the system must know the
-    class: `VirtualActorRegistry(system, actors=[partial(Card, gateway)])`.
+    The ref is plain data, and belongs to no system. Its `ask` and `tell` use the system of the
+    running handler or step; or else that of the enclosing `async with ActorSystem()`; or else, as
+    in a web request, the only one that is open on this event loop. With none or several, they raise
+    `UnboundRef`: then write `system.ask(ref, message)`.
+
+    If the constructor has arguments, or the ref has been stored or pickled, the system must know
+    the class: `VirtualActorRegistry(system, actors=[partial(Card, gateway)])`.
 
     Args:
         cls: The actor's class.

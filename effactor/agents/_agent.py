@@ -13,7 +13,7 @@ from typing import Any, ClassVar, Final, Generic, cast, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type, seconds
+from effactor._arguments import Duration, check_type, seconds
 from effactor._quoting import quoted
 from effactor._type_hints import arguments_of
 from effactor.actors._actor import Actor
@@ -92,7 +92,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     card: ClassVar[AgentCard] = AgentCard()
     """The description of the agent, for `AgentSystem.discover_all` and `discover_one`."""
 
-    time_limit: ClassVar[float | None] = None
+    time_limit: ClassVar[Duration | None] = None
     """The time limit for one run of `execute`, in seconds; None for no limit."""
 
     retries: ClassVar[Schedule[Any] | int | None] = None

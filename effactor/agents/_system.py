@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from typing_extensions import Unpack, override
 
-from effactor._arguments import check_type, seconds
+from effactor._arguments import Duration, check_type, seconds
 from effactor._arguments import count as a_count
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
@@ -33,7 +33,7 @@ Catalogue: TypeAlias = list[tuple[ActorRef[Any], AgentCard]]
 class RunOptions(TypedDict, total=False):
     """The options of `AgentSystem.run`."""
 
-    timeout: float | None
+    timeout: Duration | None
     credits: int
 
 
@@ -95,7 +95,7 @@ class AgentSystem:
         input: In,  # noqa: A002 - the word of the whole layer
         run_id: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         credits: int = 256,  # noqa: A002 - the field's word
     ) -> AgentRun[Out]:
         """Start a new agent for one task, and follow its events.
@@ -119,7 +119,7 @@ class AgentSystem:
         """
         check_spawn("run", agent, run_id, "agent", "run_id")
         check_agent("run", agent)
-        seconds("run", "timeout", timeout)
+        timeout = seconds("run", "timeout", timeout)
         if run_id is not None and run_id in self._runs:
             what = f"run_id {run_id!r} belongs to another run that has not ended"
             raise ValueError(f"run: {what}; leave out run_id")
@@ -258,7 +258,7 @@ class AgentSystem:
     # ------------------------------------------------------------ the end
 
     async def shutdown(
-        self, mode: ShutdownMode | When = "drain", timeout: float | None = 10.0
+        self, mode: ShutdownMode | When = "drain", timeout: Duration | None = 10.0
     ) -> None:
         """Stop all agents and the actor system; see `ActorSystem.shutdown`.
 

@@ -10,10 +10,10 @@ from typing import Final, Literal, NamedTuple
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.events import SUCCEEDED, JournalEvent, Reaction
-from effactor_interpreters.durable.journal import InboxItem
+from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.storage.values import shown
 
 
@@ -27,7 +27,7 @@ class JournalLine(NamedTuple):
     value: str
 
 
-def line_of_event(event: JournalEvent) -> JournalLine:
+def _line_of_event(event: JournalEvent) -> JournalLine:
     """Describe an event of the journal."""
     what = event.key if event.kind == "end" else event.what
     # The text of a start or restart already contains its arguments.
@@ -35,9 +35,27 @@ def line_of_event(event: JournalEvent) -> JournalLine:
     return _line(event.at, event.kind, event.key, what, body)
 
 
+def lines_of_events(events: list[JournalEvent]) -> list[JournalLine]:
+    """Describe the events of a journal, and mark the signals that did not fit their wait."""
+    reasons: dict[str, str] = {}  # by the number of the signal's event
+    for event in events:
+        with suppress(ValueError):  # a damaged journal is shown, too
+            reasons |= Reaction.loads(event.reaction).set_aside
+    lines: list[JournalLine] = []
+    for event in events:
+        reason = reasons.get(str(event.number))
+        shown_event = event
+        if reason is not None:
+            shown_event = event._replace(
+                kind="set aside", what=f"{event.what}, set aside: {reason}"
+            )
+        lines.append(_line_of_event(shown_event))
+    return lines
+
+
 def line_of_inbox_item(item: InboxItem) -> JournalLine:
     """Describe a signal or a cancellation that no owner has taken yet."""
-    what = f"signal {quoted(item.key)}" if item.kind == "signal" else item.kind
+    what = signal_text(item.key) if item.kind == "signal" else item.kind
     return _line(item.at, item.kind, item.key, what, item.body)
 
 
@@ -86,8 +104,7 @@ def _diagram_rows(run: str, events: list[JournalEvent]) -> Iterator[_DiagramRow]
     """Yield arrows for asks and tells, and notes for all other events."""
     # The name of a step is stored with the earlier event that began the step.
     step_names_by_position: dict[str, str] = {}
-    for event in events:
-        line = line_of_event(event)
+    for event, line in zip(events, lines_of_events(events), strict=True):
         name = step_names_by_position.get(event.key, "") if event.kind == "step" else ""
         sending = _SENDING_STEP.fullmatch(name)
         if sending is None:

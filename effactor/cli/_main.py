@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from importlib import import_module
 from typing import Final, NamedTuple
@@ -30,6 +31,9 @@ _COMMANDS: Final = {
     "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
     "topics": _Subcommand("_topics", "Show the state of topics on a Redis server."),
 }
+
+
+_PASSWORD: Final = re.compile(r"(?<=://)(?!user:password@)\S*:\S*(?=@)|(?<=password=)[^\s&'\")]+")
 
 
 class _LazyGroup(click.Group):
@@ -112,7 +116,8 @@ def _run_command(arguments: Sequence[str] | None) -> int:
 
 
 def _one_line(error: click.ClickException) -> str:
-    text = " ".join(error.format_message().split())
+    # click quotes an argument that is in the wrong place, and that may be the URL of a server.
+    text = _PASSWORD.sub("***", " ".join(error.format_message().split()))
     context = getattr(error, "ctx", None)
     if not isinstance(context, click.Context):
         return f"effactor: {text}"

@@ -16,7 +16,7 @@ from typing import Any, Literal, overload
 from returns.result import Success
 from typing_extensions import override
 
-from effactor._arguments import check_callable
+from effactor._arguments import Duration, check_callable
 from effactor._quoting import class_of, quoted
 from effactor.actors._message import Query, declared
 from effactor.actors._ref import ActorRef
@@ -273,7 +273,7 @@ class History:
         *,
         operation: object = None,
         client: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: Classes = (),
     ) -> Program[R, AskFailed | E]: ...
     @overload
@@ -284,7 +284,7 @@ class History:
         *,
         operation: object = None,
         client: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: Classes = (),
     ) -> Program[Any, AskFailed]: ...
     def free_ask(
@@ -294,7 +294,7 @@ class History:
         *,
         operation: object = None,
         client: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: Classes = (),
     ) -> Program[Any, Any]:
         """Ask an actor, and record the ask as an operation.
@@ -351,7 +351,7 @@ class History:
         *,
         operation: object = None,
         client: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
     ) -> R: ...
     @overload
@@ -362,7 +362,7 @@ class History:
         *,
         operation: object = None,
         client: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
     ) -> Any: ...
     async def ask(
@@ -372,7 +372,7 @@ class History:
         *,
         operation: object = None,
         client: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         no_effect: tuple[type[BaseException], ...] = (),
     ) -> Any:
         """Ask, and record the ask as an operation: `await history.ask(ref, message)`.

@@ -11,13 +11,15 @@ Programs that run at the same time use a queue::
 * `Queue`: items from producers to consumers
 * `Semaphore`: limits how many programs do something at the same time
 * `Deferred`: a result that one program sets and others wait for
+* `Limit`: limits concurrency or a rate by name, also among durable runs
 
-They are handles, compared by identity. The interpreter keeps their contents, so they are empty in
-every new system, simulation and dry run.
+The first three are handles, compared by identity. The interpreter keeps their contents, so they are
+empty in every new system, simulation and dry run.
 """
 
 from effactor.coordination._deferred import Deferred
+from effactor.coordination._limit import Limit
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
 
-__all__ = ["Deferred", "Queue", "Semaphore"]
+__all__ = ["Deferred", "Limit", "Queue", "Semaphore"]

@@ -15,7 +15,7 @@ from typing import Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_type, count, number
+from effactor._arguments import Duration, check_callable, check_type, count, in_seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
@@ -97,9 +97,9 @@ class Faults:
         recoverable: Recoverable | None = None,
         plan: Fault | Iterable[Fault] = (),
         heal: Iterable[Where] | None = None,
-        heal_after: float = 100.0,
-        lasting: float = LASTING,
-        skew: float = 60.0,
+        heal_after: Duration = 100.0,
+        lasting: Duration = LASTING,
+        skew: Duration = 60.0,
         drift: float = 0.5,
     ) -> None:
         """Check the arguments."""
@@ -135,9 +135,9 @@ class Faults:
             if isinstance(heal, str) or not isinstance(heal, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(f"Faults: heal must be a list of refs or paths, got {quoted(heal)}")
             self.heal = tuple(path_of("Faults: heal", actor) for actor in heal)
-        self.heal_after: float = float(number("Faults", "heal_after", heal_after, above=True))
-        self.lasting: float = float(number("Faults", "lasting", lasting, above=True))
-        self.skew: float = float(number("Faults", "skew", skew, above=True))
+        self.heal_after: float = float(in_seconds("Faults", "heal_after", heal_after, above=True))
+        self.lasting: float = float(in_seconds("Faults", "lasting", lasting, above=True))
+        self.skew: float = float(in_seconds("Faults", "skew", skew, above=True))
         if isinstance(drift, bool) or not isinstance(drift, int | float) or not 0 < drift < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
             raise ValueError(
                 "Faults: drift must be a fraction between 0 and 1, such as 0.5, got "

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, get_args
 
-from effactor._arguments import check_choice, count, number
+from effactor._arguments import Duration, check_choice, count, in_seconds, to_seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 
@@ -107,7 +107,7 @@ _PLACE_OF_ARGUMENT: Final[dict[str, AnchorPlace]] = {
 }
 
 
-def anchor_of(where: str, target: str, **when: float | None) -> Anchor:
+def anchor_of(where: str, target: str, **when: Duration | None) -> Anchor:
     """Return when a fault happens. Exactly one of the arguments in *when* must be set."""
     given = [(name, value) for name, value in when.items() if value is not None]
     if len(given) != 1:
@@ -115,17 +115,17 @@ def anchor_of(where: str, target: str, **when: float | None) -> Anchor:
         raise ValueError(f"{where}: set exactly one of {names}, got {len(given) or 'none'}")
     [(name, value)] = given
     if name == "at":
-        return Anchor("", "time", round(number(where, name, value) * 1e9))
+        return Anchor("", "time", round(in_seconds(where, name, value) * 1e9))
     if name == "call":
         return Anchor("", "call", count(where, name, value))
     return Anchor(target, _PLACE_OF_ARGUMENT[name], count(where, name, value))
 
 
-def lasting_of(where: str, lasting: float | None) -> float | None:
+def lasting_of(where: str, lasting: Duration | None) -> float | None:
     """Check how long a fault lasts; None is for ever."""
     if lasting is None:
         return None
-    return float(number(where, "lasting", lasting, above=True))
+    return float(in_seconds(where, "lasting", lasting, above=True))
 
 
 _CLOCK_LIMIT: Final = 1e9
@@ -191,7 +191,7 @@ def crash(
     after_event: int | None = None,
     before_effect: int | None = None,
     after_effect: int | None = None,
-    at: float | None = None,
+    at: Duration | None = None,
 ) -> Fault:
     """Plan a crash: an actor stops without clean-up and does not return.
 
@@ -224,7 +224,7 @@ def restart(
     after_event: int | None = None,
     before_effect: int | None = None,
     after_effect: int | None = None,
-    at: float | None = None,
+    at: Duration | None = None,
 ) -> Fault:
     """Plan a restart: an actor loses its memory and messages, and starts again with the same ref.
 
@@ -255,8 +255,8 @@ def pause(
     *,
     before_event: int | None = None,
     after_event: int | None = None,
-    at: float | None = None,
-    lasting: float | None = LASTING,
+    at: Duration | None = None,
+    lasting: Duration | None = LASTING,
 ) -> Fault:
     """Plan a pause: an actor does nothing for some time, as in a long garbage collection.
 
@@ -280,8 +280,8 @@ def slow(
     *,
     before_event: int | None = None,
     after_event: int | None = None,
-    at: float | None = None,
-    lasting: float | None = LASTING,
+    at: Duration | None = None,
+    lasting: Duration | None = LASTING,
 ) -> Fault:
     """Plan a slow actor: for some time, messages to it arrive after all other messages.
 
@@ -329,7 +329,7 @@ def duplicate(actor: Where, *, before_event: int) -> Fault:
     return _planned("duplicate", actor, before_event=before_event)
 
 
-def delay(actor: Where, *, before_event: int, lasting: float | None = LASTING) -> Fault:
+def delay(actor: Where, *, before_event: int, lasting: Duration | None = LASTING) -> Fault:
     """Plan a late message: the n-th event of an actor arrives late.
 
     Args:
@@ -362,9 +362,9 @@ def partition(
     *sides: Any,
     before_event: tuple[Where, int] | None = None,
     after_event: tuple[Where, int] | None = None,
-    at: float | None = None,
+    at: Duration | None = None,
     one_way: bool = False,
-    lasting: float | None = LASTING,
+    lasting: Duration | None = LASTING,
 ) -> Fault:
     """Plan a network partition: groups of actors cannot reach each other for some time.
 
@@ -407,11 +407,11 @@ def partition(
 def clock(
     actor: Where,
     *,
-    skew: float = 0.0,
+    skew: Duration = 0.0,
     drift: float = 0.0,
     before_event: int | None = None,
     after_event: int | None = None,
-    at: float | None = None,
+    at: Duration | None = None,
 ) -> Fault:
     """Plan a wrong clock: it stays wrong until the end of the run.
 
@@ -427,6 +427,7 @@ def clock(
     Returns:
         The fault.
     """
+    skew = to_seconds(skew)
     check_clock("clock", skew, drift)
     detail = f"{skew!r} {drift!r}"
     return _planned(
@@ -491,8 +492,8 @@ def _planned(
     actor: Where,
     *,
     detail: str = "",
-    lasting: float | None = None,
-    **when: float | None,
+    lasting: Duration | None = None,
+    **when: Duration | None,
 ) -> Fault:
     path = path_of(kind, actor)
     return Fault(kind, path, anchor_of(kind, path, **when), detail, lasting_of(kind, lasting))

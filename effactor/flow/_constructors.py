@@ -10,7 +10,7 @@ from typing import Any, Final, overload
 from typing_extensions import TypeVar
 
 import effactor.flow._nodes as nodes
-from effactor._arguments import count, seconds
+from effactor._arguments import Duration, count, seconds
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.agents._agent import AgentActor, check_agent
@@ -38,7 +38,7 @@ _INHERITED_INIT: Final = inspect.getattr_static(AgentActor, "__init__")
 
 
 def agent(
-    agent: Callable[[], Actor[Assignment[I, O]]], *, timeout: float | None = None
+    agent: Callable[[], Actor[Assignment[I, O]]], *, timeout: Duration | None = None
 ) -> Flow[I, O]:
     """Create a flow that runs a new agent for each task.
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, overload
 from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type, count, number
+from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.programs._program import Program
@@ -257,7 +257,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         return nodes.AndThenStep(self, a_function("and_then", "callback", callback, "nothing"))
 
-    def timeout(self, seconds: float) -> Flow[I_contra, O_co]:
+    def timeout(self, seconds: Duration) -> Flow[I_contra, O_co]:
         """Interrupt this flow after a time limit.
 
         Args:
@@ -269,7 +269,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        return nodes.TimeoutStep(self, number("timeout", "seconds", seconds))
+        return nodes.TimeoutStep(self, in_seconds("timeout", "seconds", seconds))
 
     def retry(self, schedule: Schedule[Exception] | int) -> Flow[I_contra, O_co]:
         """Run this flow again with the same input after a failure.

@@ -13,6 +13,7 @@ from effactor.programs._buggify import buggify
 from effactor.programs._call import Call, free_call, step_key
 from effactor.programs._catch import catch
 from effactor.programs._conversions import from_io_result, from_maybe, from_result
+from effactor.programs._cron import free_cron
 from effactor.programs._do import Do, program
 from effactor.programs._effects import Effect, Handling, handle, on, perform
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
@@ -22,6 +23,7 @@ from effactor.programs._parallel import Quorum, gather, never, traverse
 from effactor.programs._patched import Patched, free_patched
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries_and_timeouts import every
+from effactor.programs._runs import free_progress, free_run, free_start
 from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_signal
@@ -113,16 +115,20 @@ __all__ = [
     "free_ask",
     "free_ask_stream",
     "free_call",
+    "free_cron",
     "free_join",
     "free_log",
     "free_lookup",
     "free_now",
     "free_patched",
+    "free_progress",
     "free_random",
+    "free_run",
     "free_self",
     "free_signal",
     "free_sleep",
     "free_spawn",
+    "free_start",
     "free_stop",
     "free_tell",
     "free_unwatch",

@@ -20,7 +20,7 @@ from returns.result import Result
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type, number
+from effactor._arguments import Duration, check_type, time_left
 from effactor._lazy import lazy_module
 from effactor.errors import Timeout
 from effactor.programs._exits import Exit
@@ -288,22 +288,22 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Uninterruptible(self)
 
-    def timeout(self, seconds: float) -> Program[A_co, E_co | Timeout, F_co]:
+    def timeout(self, seconds: Duration) -> Program[A_co, E_co | Timeout, F_co]:
         """Interrupt this program after a time limit.
 
         Args:
-            seconds: The time limit, at least 0.
+            seconds: The time limit. A negative one counts as 0, as `due - now` may be.
 
         Returns:
             A program with the same result. After *seconds* it interrupts this program, waits until
             its finalizers have run, and fails with `Timeout`.
 
         Raises:
-            ValueError: If it is negative or not finite.
+            ValueError: If it is not finite.
         """
-        return TimedOut(self, number("timeout", "seconds", seconds))
+        return TimedOut(self, time_left("timeout", "seconds", seconds))
 
-    def deadline(self, seconds: float) -> Program[A_co, E_co | Timeout, F_co]:
+    def deadline(self, seconds: Duration) -> Program[A_co, E_co | Timeout, F_co]:
         """Interrupt this program after a time limit, which also applies to all its asks.
 
         It works like `timeout`, and also passes the time limit on: asks in forks, and asks of the
@@ -312,15 +312,15 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         deadlines, the earliest applies.
 
         Args:
-            seconds: The time limit, at least 0.
+            seconds: The time limit. A negative one counts as 0, as `due - now` may be.
 
         Returns:
             A program with the same result, or one that fails with `Timeout`.
 
         Raises:
-            ValueError: If it is negative or not finite.
+            ValueError: If it is not finite.
         """
-        return Deadline(self, number("deadline", "seconds", seconds))
+        return Deadline(self, time_left("deadline", "seconds", seconds))
 
     def fork(self) -> Program[programs.Fiber[A_co, E_co], Never, F_co]:
         """Start this program in the background.
@@ -366,19 +366,19 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Repeat(self, retries.checked_schedule("repeat", schedule))
 
-    def delayed(self, seconds: float) -> Program[A_co, E_co, F_co]:
+    def delayed(self, seconds: Duration) -> Program[A_co, E_co, F_co]:
         """Run this program after a delay.
 
         Args:
-            seconds: The delay, at least 0.
+            seconds: The delay. A negative one counts as 0.
 
         Returns:
             A program with the same result.
 
         Raises:
-            ValueError: If it is negative or not finite.
+            ValueError: If it is not finite.
         """
-        return Delayed(self, number("delayed", "seconds", seconds))
+        return Delayed(self, time_left("delayed", "seconds", seconds))
 
     def pipe(self, function: Callable[[Program[A_co, E_co, F_co]], B]) -> B:
         """Apply *function* to this program: `p.pipe(f)` is `f(p)`.

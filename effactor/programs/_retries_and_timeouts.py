@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Never
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import count, number
+from effactor._arguments import Duration, count, in_seconds
 from effactor.programs._program import Always, AnyProgram, Composite, Fail, FlatMap, Program, Pure
 from effactor.programs._time_random_log import Now, Random, Sleep
 from effactor.programs._typevars import A_co, E, E_co, F, F_co
@@ -172,7 +172,7 @@ def checked_schedule(where: str, schedule: object, argument: str = "schedule") -
     return a_schedule(where, argument, schedule, "a Schedule or a number of repetitions")
 
 
-def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
+def every(seconds: Duration, program: Program[Any, E, F]) -> Program[Never, E, F]:
     """Run a program periodically, at a fixed rate: now, and then every *seconds*.
 
     If a run takes longer than the interval, the missed times are skipped.
@@ -188,7 +188,7 @@ def every(seconds: float, program: Program[Any, E, F]) -> Program[Never, E, F]:
         ValueError: If *seconds* is below a microsecond or not finite.
     """
     source = structure.a_program("every", "program", program)
-    return Every(source, number("every", "seconds", seconds, least=SHORTEST))
+    return Every(source, in_seconds("every", "seconds", seconds, least=SHORTEST))
 
 
 @structure.slotted

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, final, overload
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import waiting_time
+from effactor._arguments import Duration, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.actors._envelope import Asking, SendOptions
@@ -118,7 +118,11 @@ def free_ask(target: Target[M], message: M, **how: Unpack[Asking]) -> Program[An
 
 
 def free_ask(
-    target: Any, message: Any, *, timeout: float | None = None, options: SendOptions | None = None
+    target: Any,
+    message: Any,
+    *,
+    timeout: Duration | None = None,
+    options: SendOptions | None = None,
 ) -> Program[Any, Any]:
     """Send a message to an actor and return its reply.
 
@@ -146,7 +150,7 @@ def free_ask(
     if not is_ephemeral:
         a_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
     if timeout is not None:
-        waiting_time("free_ask", timeout)
+        timeout = waiting_time("free_ask", timeout)
     if options is not None:
         check_options("free_ask", options)
     if is_ephemeral:

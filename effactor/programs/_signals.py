@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Any, final
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final, final, overload
 
-from typing_extensions import override
+from typing_extensions import TypeForm, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type
+from effactor._arguments import check_type, imported
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
+from effactor.programs._typevars import T
+
+if TYPE_CHECKING:
+    from effactor.topics._json.signal_types import SignalType
+
+RESERVED_PREFIX: Final = "\t"
+"""Begins the names of the signals with which durable runs get children's exits and permits."""
 
 
 @final
@@ -20,30 +28,88 @@ class Signal(Operation[R_co]):
 
     Attributes:
         name: The name of the signal.
+        value_type: The declared type of its value.
     """
 
     name: str
+    value_type: Any = Any
 
     @override
     def describe(self) -> str:
         return f"signal {quoted(self.name)}"
 
 
-def free_signal(name: str) -> Program[Any]:
+def fitted(wait: Signal[Any], value: object) -> object:
+    """Return a value as a wait receives it; raise `ValueError` if it does not fit its type."""
+    if wait.value_type is Any:
+        return value
+    return _signal_type(wait.value_type).fit(value)
+
+
+def _signal_type(annotation: Any) -> SignalType:
+    try:
+        hash(annotation)
+    except TypeError:  # the metadata of an `Annotated` may be anything
+        return _cached_signal_type.__wrapped__(annotation)
+    return _cached_signal_type(annotation)
+
+
+@lru_cache(maxsize=256)
+def _cached_signal_type(annotation: Any) -> SignalType:
+    imported("free_signal with a type", "msgspec", "msgspec", "topics")
+    from effactor.topics._json.signal_types import SignalType
+
+    return SignalType(annotation)
+
+
+@overload
+def free_signal(name: str) -> Program[Any]: ...
+@overload
+def free_signal(name: str, type: TypeForm[T]) -> Program[T]: ...
+def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - as of `topic`
     """Wait for the next signal of a name, such as the approval of a person.
 
     A signal that comes earlier waits. Each signal is received once, in the order of sending. If the
     wait is interrupted, for example by a timeout, the signal is left for the next `free_signal`.
 
+    With a *type*, JSON data is converted to it: `"paid"` to the member of an enum, a dict to a
+    dataclass. Any other value must have the type already. A signal that does not fit is logged and
+    set aside: no wait ever receives it, and this one continues to wait. So all waits of one name
+    should declare one type, which may be a union.
+
     A durable run gets its signals from `Durable.signal`. Other programs get them from
     `ActorSystem.signal`, and in a simulation also from `sim.signal`. In `dry_run`, write
-    `answers={name: value}`; without an answer the signal never comes.
+    `answers={name: value}`. Without an answer, a signal with a type has the zero value of that
+    type, and one without a type never comes.
 
     Args:
         name: The name of the signal.
+        type: The type of its value: a builtin type, a standard value such as `datetime` or
+            `Decimal`, an enum, a `Literal`, a dataclass, a typed dict, a class of attrs, msgspec or
+            pydantic, or a union or container of these. It needs the extra `topics`.
 
     Returns:
         A program that returns the value of the signal.
+
+    Raises:
+        TypeError: If *type* is or contains any other type, also one that a `Codec` has registered.
     """
-    check_type("free_signal", "name", name, str, "a string")
-    return Signal(name)
+    check_signal_name("free_signal", name)
+    if type is not Any:
+        _signal_type(type)
+    return Signal(name, type)
+
+
+def check_signal_name(where: str, name: str) -> None:
+    """Check that a user may send, or wait for, a signal of this name."""
+    check_type(where, "name", name, str, "a string")
+    if is_reserved(name):
+        raise ValueError(
+            f"{where}: name must not begin with a tab, got {quoted(name)}; such names are "
+            "reserved for child runs and limits"
+        )
+
+
+def is_reserved(name: str) -> bool:
+    """Tell whether a signal is one of those that the durable interpreter sends itself."""
+    return name.startswith(RESERVED_PREFIX)

@@ -9,7 +9,7 @@ from returns.maybe import Maybe, Some
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import count, waiting_time
+from effactor._arguments import Duration, count, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._envelope import SendOptions, Streaming
 from effactor.actors._message import Query
@@ -164,7 +164,7 @@ def free_ask_stream(
     ref: ActorRef[Any],
     message: Any,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     credits: int = CREDITS,  # noqa: A002 - the field's word
     options: SendOptions | None = None,
 ) -> Program[Any, Any]:
@@ -188,7 +188,7 @@ def free_ask_stream(
         ValueError: If *credits* is below 1, or *timeout* is negative or NaN.
     """
     a_ref("free_ask_stream", ref)
-    waiting_time("free_ask_stream", timeout)
+    timeout = waiting_time("free_ask_stream", timeout)
     if options is not None:
         check_options("free_ask_stream", options)
     return AskStream(ref, message, timeout, count("free_ask_stream", "credits", credits), options)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal, final, get_args
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_choice, number
+from effactor._arguments import Duration, check_choice, time_left
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._operation import Operation, R_co
@@ -95,19 +95,20 @@ class Log(Operation[None]):
         return f"log {self.level} {quoted(self.text)}{fields}"
 
 
-def free_sleep(duration: float) -> Program[None]:
+def free_sleep(duration: Duration) -> Program[None]:
     """Wait for some time. The simulator advances its clock instead of waiting.
 
     Args:
-        duration: Seconds, at least 0.
+        duration: Seconds, or a `timedelta`. A negative one counts as 0, so `free_sleep(due - now)`
+            ends at once if that time has passed.
 
     Returns:
         A program that returns None after this time.
 
     Raises:
-        ValueError: If it is negative or not finite.
+        ValueError: If it is not finite.
     """
-    return Sleep(number("free_sleep", "duration", duration))
+    return Sleep(time_left("free_sleep", "duration", duration))
 
 
 def free_now() -> Program[datetime]:

@@ -7,7 +7,7 @@ from typing import Any, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import number
+from effactor._arguments import Duration, time_left
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._operation import Operation, a_ref
@@ -75,7 +75,7 @@ class CancelTimer(Operation[A_co]):
         return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
 
 
-def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
+def schedule_once(delay: Duration, ref: ActorRef[M], message: M) -> Program[Timer]:
     """Send a message to an actor after a delay. The program continues at once.
 
     The timer belongs to the actor that runs the program. It continues after the end of the handler,
@@ -83,7 +83,7 @@ def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
     belongs to the system and is cancelled at shutdown.
 
     Args:
-        delay: Seconds, at least 0.
+        delay: Seconds, or a `timedelta`. A negative one counts as 0.
         ref: The receiver. If it has stopped by then, the message is a dead letter.
         message: The message. Its sender is the actor or run that called `schedule_once`.
 
@@ -91,8 +91,8 @@ def schedule_once(delay: float, ref: ActorRef[M], message: M) -> Program[Timer]:
         A program that returns the timer.
 
     Raises:
-        ValueError: If *delay* is negative or not finite.
+        ValueError: If *delay* is not finite.
     """
-    number("schedule_once", "delay", delay)
+    delay = time_left("schedule_once", "delay", delay)
     a_ref("schedule_once", ref)
     return ScheduleOnce(delay, ref, message)

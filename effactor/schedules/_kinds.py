@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor._arguments import count, number
+from effactor._arguments import Duration, count, in_seconds, number
 from effactor.schedules._schedule import Decision, Schedule, a_schedule
 
 if TYPE_CHECKING:
@@ -147,7 +147,7 @@ def recurs(n: int) -> Schedule[object]:
     return Recurs(count("recurs", "n", n, 0, hint="; for no limit use spaced(0)"))
 
 
-def spaced(seconds: float) -> Schedule[object]:
+def spaced(seconds: Duration) -> Schedule[object]:
     """Create a schedule with a constant delay after the end of each run.
 
     Args:
@@ -159,10 +159,10 @@ def spaced(seconds: float) -> Schedule[object]:
     Raises:
         ValueError: If it is negative or not finite.
     """
-    return Spaced(number("spaced", "seconds", seconds))
+    return Spaced(in_seconds("spaced", "seconds", seconds))
 
 
-def fixed(seconds: float) -> Schedule[object]:
+def fixed(seconds: Duration) -> Schedule[object]:
     """Create a schedule with a fixed rate: at multiples of *seconds* after the start.
 
     If a run takes longer than the interval, the missed multiples are skipped.
@@ -176,11 +176,14 @@ def fixed(seconds: float) -> Schedule[object]:
     Raises:
         ValueError: If it is below a microsecond or not finite.
     """
-    return Fixed(number("fixed", "seconds", seconds, least=SHORTEST))
+    return Fixed(in_seconds("fixed", "seconds", seconds, least=SHORTEST))
 
 
 def exponential(
-    base: float, factor: float = _DEFAULT_FACTOR, cap: float | None = None, jitter: float = 0.0
+    base: Duration,
+    factor: float = _DEFAULT_FACTOR,
+    cap: Duration | None = None,
+    jitter: float = 0.0,
 ) -> Schedule[object]:
     """Create a schedule with exponential back-off: `base`, `base * factor`, `base * factor**2` ...
 
@@ -200,9 +203,9 @@ def exponential(
     """
     where = "exponential"
     return Exponential(
-        number(where, "base", base),
+        in_seconds(where, "base", base),
         number(where, "factor", factor, kind="number", least=1),
-        None if cap is None else number(where, "cap", cap),
+        None if cap is None else in_seconds(where, "cap", cap),
         number(where, "jitter", jitter, kind="number", most=1),
     )
 

@@ -13,7 +13,7 @@ from typing import Any, Final, Generic, NamedTuple, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_callable, check_plain, count, number
+from effactor._arguments import Duration, check_callable, check_plain, count, in_seconds, number
 from effactor._quoting import quoted
 from effactor.programs._typevars import In
 
@@ -159,7 +159,7 @@ class Schedule(Generic[In_contra]):
         check_plain("while_", "predicate", predicate)
         return While((self,), predicate)
 
-    def up_to(self, seconds: float) -> Schedule[In_contra]:
+    def up_to(self, seconds: Duration) -> Schedule[In_contra]:
         """Continue only if the next run starts at most *seconds* after the start of the first run.
 
         Args:
@@ -171,7 +171,7 @@ class Schedule(Generic[In_contra]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        return UpTo((self,), number("up_to", "seconds", seconds))
+        return UpTo((self,), in_seconds("up_to", "seconds", seconds))
 
     # ------------------------------------------------------------ inspection
 
@@ -181,7 +181,7 @@ class Schedule(Generic[In_contra]):
         *,
         inputs: Iterable[In] | None = None,
         chance: float | Iterable[float] | None = None,
-        durations: float | Iterable[float] = 0.0,
+        durations: Duration | Iterable[Duration] = 0.0,
     ) -> list[float]:
         """List the delays without waiting.
 
@@ -214,13 +214,13 @@ class Schedule(Generic[In_contra]):
         rounds = zip(
             repeat(None) if limit is None else range(limit),
             given_inputs,
-            _for_each_run("chance", 0.0 if chance is None else chance),
-            _for_each_run("durations", durations),
+            _for_each_run(0.0 if chance is None else chance),
+            _for_each_run(durations),
             strict=False,
         )
         for _, given, chance_now, duration in rounds:
             drawn = number("delays", "chance", chance_now, kind="number", most=1)
-            elapsed += number("delays", "durations", duration)
+            elapsed += in_seconds("delays", "durations", duration)
             decision = self.decide(state, given, elapsed, drawn)
             if decision is None:
                 break
@@ -253,11 +253,11 @@ def a_schedule(where: str, argument: str, value: object, kind: str = "a Schedule
     raise TypeError(f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}")
 
 
-def _for_each_run(argument: str, value: object) -> Iterable[Any]:
+def _for_each_run(value: object) -> Iterable[Any]:
     """Return the numbers of an iterable, or repeat a single number."""
     if isinstance(value, Iterable) and not isinstance(value, str | bytes):
         return value  # pyright: ignore[reportUnknownVariableType]
-    return repeat(number("delays", argument, value))
+    return repeat(value)
 
 
 # At the end, because these classes need `Schedule`; see the package's `__init__`.

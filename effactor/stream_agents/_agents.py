@@ -30,7 +30,7 @@ from typing import (
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, waiting_time
+from effactor._arguments import Duration, check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._call import free_call
@@ -144,7 +144,7 @@ class StreamAgent(Generic[V, R]):
         partition: int | None = None,
         reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
         correlation_id: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> R:
         """Send an event to the agent, and wait for the reply.
 
@@ -202,10 +202,10 @@ class StreamAgent(Generic[V, R]):
         return broker.members(self.topic.name, self.group) == 0
 
     async def _ask(
-        self, request: TopicEnvelope, key: object, partition: int | None, timeout: float | None
+        self, request: TopicEnvelope, key: object, partition: int | None, timeout: Duration | None
     ) -> R:
         """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
-        waiting_time("ask", timeout)
+        timeout = waiting_time("ask", timeout)
         topic, value, here = self.topic, request.value, self.topic.app.connected()
         if self.runs_nowhere():
             why = "does not run in any worker; write await app.start()"
@@ -248,7 +248,7 @@ class StreamAgent(Generic[V, R]):
         return free_call(partial(self.cast, value, key=key)).refine(AskFailed)
 
     def free_ask(
-        self, value: V, *, key: object = None, timeout: float | None = None
+        self, value: V, *, key: object = None, timeout: Duration | None = None
     ) -> Program[R, AskFailed]:
         """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
         return free_call(self._ask, TopicEnvelope(value), key, None, timeout).refine(AskFailed)

@@ -14,7 +14,14 @@ from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overloa
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_callable, check_type, count, number
+from effactor._arguments import (
+    Duration,
+    check_callable,
+    check_type,
+    count,
+    in_seconds,
+    seconds,
+)
 from effactor._quoting import quoted
 from effactor.errors import ActorStopped
 from effactor.programs._typevars import R, V
@@ -73,9 +80,9 @@ class App:
         id: str,  # noqa: A002 - the name that Faust has for it
         *,
         broker: Broker | str | None = None,
-        ask_timeout: float = 30.0,
+        ask_timeout: Duration = 30.0,
         value_serializer: Any = "json",
-        lease: float = 60.0,
+        lease: Duration = 60.0,
         renames: Mapping[str, type[Any]] | None = None,
         codec: Codec | None = None,
         on_system: Callable[[ActorSystem], object] | None = None,
@@ -89,8 +96,8 @@ class App:
         self.id: Final = id
         self.on_system: Final = on_system
         self.agents: Final[dict[str, StreamAgent[Any, Any]]] = {}
-        self.ask_timeout: Final = number("App", "ask_timeout", ask_timeout, above=True)
-        self.lease: Final = number("App", "lease", lease, above=True)
+        self.ask_timeout: Final = in_seconds("App", "ask_timeout", ask_timeout, above=True)
+        self.lease: Final = in_seconds("App", "lease", lease, above=True)
         self.renames: Final = renames
         self.codec: Final = codec or Codec()
         broker = broker or os.environ.get("EFFACTOR_BROKER", "")
@@ -212,7 +219,7 @@ class App:
         define: Any = self._calling("app.task", operator.call, on_leader=on_leader)
         return define if function is None else define(function)
 
-    def timer(self, interval: float, *, on_leader: bool = False) -> Callable[[C], C]:
+    def timer(self, interval: Duration, *, on_leader: bool = False) -> Callable[[C], C]:
         """Call an async function every *interval* seconds. The calls of a worker never overlap.
 
         Args:
@@ -220,7 +227,7 @@ class App:
             on_leader: Whether only one worker, the leader, calls it. If the leader stops, is killed
                 or pauses, another worker takes over. Then a call may be left out or repeated.
         """
-        number("app.timer", "interval", interval, above=True)
+        interval = in_seconds("app.timer", "interval", interval, above=True)
         return self._calling("app.timer", partial(every, interval), on_leader=on_leader)
 
     def crontab(
@@ -303,13 +310,14 @@ class App:
             here = self._system = AppSystem(self, self._broker)
         return here
 
-    async def stop(self, *, timeout: float | None = 10.0) -> None:
+    async def stop(self, *, timeout: Duration | None = 10.0) -> None:
         """Stop the tasks, and then the agents. Each agent finishes its current event.
 
         Args:
             timeout: Seconds after which running agents are cancelled, and other workers get their
                 events. None for no limit.
         """
+        timeout = seconds("app.stop", "timeout", timeout)
         here = self._system  # which agents need for their last replies
         if here is not None:
             try:

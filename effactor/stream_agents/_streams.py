@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, final, overloa
 
 from typing_extensions import TypeVar, override
 
+from effactor._arguments import Duration, to_seconds
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor.programs._program import Program, Pure
@@ -139,7 +140,7 @@ class StreamT(Stream[V_co]):
         )
 
     @override
-    def batch(self, size: int, *, within: float | None = None) -> Stream[list[V_co]]:
+    def batch(self, size: int, *, within: Duration | None = None) -> Stream[list[V_co]]:
         """Collect events into lists. A list takes effect as a whole, as one event does.
 
         A list has events of one partition. If the agent fails for it, its events come again at
@@ -155,15 +156,14 @@ class StreamT(Stream[V_co]):
             ValueError: If *size* is below 1, or *within* not above 0.
         """
         super().batch(size, within=within)  # which checks the arguments
+        seconds = inf if within is None else to_seconds(within)
         # A plain stream, because steps such as `events` and `group_by` need single events.
-        return MapItems(
-            self._then(partial(EventConsumer.lists, size=size, within=within or inf)), list
-        )
+        return MapItems(self._then(partial(EventConsumer.lists, size=size, within=seconds)), list)
 
     @overload
     def take(self, number: int) -> Stream[V_co]: ...
     @overload
-    def take(self, number: int, within: float | None) -> Stream[list[V_co]]: ...
+    def take(self, number: int, within: Duration | None) -> Stream[list[V_co]]: ...
     @override
     def take(self, number: int, within: Any = ...) -> Stream[Any]:
         """With *within*, the same as `batch`; without it, only the first *number* events."""

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Generic, final, get_origin, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_callable, check_type, number
+from effactor._arguments import Duration, check_callable, check_type, in_seconds
 from effactor._quoting import quoted
 from effactor._type_hints import unaliased
 from effactor.programs._structure import a_function
@@ -254,7 +254,7 @@ class Tables:
         name: str,
         *,
         default: Callable[[], D] | None = None,
-        expires: float | None = None,
+        expires: Duration | None = None,
         type: Any = None,
         key_type: Any = None,
     ) -> Table[D]: ...
@@ -276,7 +276,7 @@ class Tables:
         default: Callable[[], Any] | None = None,
         windows: Windows | None = None,
         on_window_close: Callable[[Any, datetime, Any], object] | None = None,
-        expires: float | None = None,
+        expires: Duration | None = None,
         type: Any = None,  # noqa: A002 - as of `topic`
         key_type: Any = None,
     ) -> Table[Any] | WindowedTable[Any]:
@@ -336,7 +336,7 @@ class Tables:
         if windows is not None:
             store = Windowed(*common, windows, on_window_close)
         elif expires is not None:
-            number(where, "expires", expires, above=True, most=LONGEST)
+            expires = in_seconds(where, "expires", expires, above=True, most=LONGEST)
             store = Expiring(*common, timedelta(seconds=expires))
         else:
             store = TableStore(*common)

@@ -31,7 +31,7 @@ from typing import (
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_choice, number
+from effactor._arguments import Duration, check_choice, in_seconds
 from effactor._quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._operation import InternalOperation
@@ -318,9 +318,9 @@ class _JoinRun:
 class JoinOptions(TypedDict, total=False):
     """Keywords of `join`, for its overloads."""
 
-    within: Required[float]
+    within: Required[Duration]
     time: Field | None
-    late: float
+    late: Duration
 
 
 @slotted
@@ -354,10 +354,10 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
         self,
         on: Field,
         *,
-        within: float,
+        within: Duration,
         how: How = "inner",
         time: Field | None = None,
-        late: float = 0,
+        late: Duration = 0,
     ) -> Stream[tuple[Any, Any], E_co, F_co]:
         """Return pairs of items with the same key and similar times.
 
@@ -378,8 +378,8 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
         return JoinStreams(
             (self.left, self.right),
             (part_of("join", "on", left), part_of("join", "on", right)),
-            timedelta(seconds=number("join", "within", within, most=LONGEST)),
+            timedelta(seconds=in_seconds("join", "within", within, most=LONGEST)),
             how,
             None if time is None else part_of("join", "time", time),
-            timedelta(seconds=number("join", "late", late, most=LONGEST)),
+            timedelta(seconds=in_seconds("join", "late", late, most=LONGEST)),
         )

@@ -9,7 +9,7 @@ from typing import Any, Protocol, final, overload
 from returns.maybe import Maybe, Some
 from typing_extensions import override
 
-from effactor._arguments import check_type, count, number
+from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
@@ -62,15 +62,15 @@ def replies(
     ref: ActorRef[M],
     message: Query[M, list[A], E],
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     ahead: int = CREDITS,
 ) -> Stream[A, AskFailed | E]: ...
 @overload
 def replies(
-    ref: ActorRef[M], message: M, *, timeout: float | None = None, ahead: int = CREDITS
+    ref: ActorRef[M], message: M, *, timeout: Duration | None = None, ahead: int = CREDITS
 ) -> Stream[Any, Any]: ...
 def replies(
-    ref: ActorRef[Any], message: Any, *, timeout: float | None = None, ahead: int = CREDITS
+    ref: ActorRef[Any], message: Any, *, timeout: Duration | None = None, ahead: int = CREDITS
 ) -> Stream[Any, Any]:
     """Create a stream from the streamed reply of an actor.
 
@@ -79,7 +79,7 @@ def replies(
     return ReplyItems(free_ask_stream(ref, message, timeout=timeout, credits=ahead))
 
 
-def every(seconds: float) -> Stream[int]:
+def every(seconds: Duration) -> Stream[int]:
     """Create a stream of the numbers 0, 1, 2 and so on, one every *seconds*.
 
     The first number arrives at once. If the consumer is slow, the numbers do not pile up.
@@ -87,7 +87,7 @@ def every(seconds: float) -> Stream[int]:
     Raises:
         ValueError: If it is not above 0.
     """
-    return Ticks(number("every", "seconds", seconds, above=True))
+    return Ticks(in_seconds("every", "seconds", seconds, above=True))
 
 
 # ------------------------------------------------------------------ sources that interpreters open

@@ -15,7 +15,7 @@ from typing import Any, Final, Generic, NamedTuple, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import check_plain, check_type, count, number
+from effactor._arguments import Duration, check_plain, check_type, count, in_seconds
 from effactor.programs._program import Program
 from effactor.programs._structure import FunctionValue, a_function
 from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co
@@ -131,7 +131,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         """Return only the first *number* items, then close the sources."""
         return Take(self, count("take", "number", number, 0))
 
-    def batch(self, size: int, *, within: float | None = None) -> Stream[list[A_co], E_co, F_co]:
+    def batch(self, size: int, *, within: Duration | None = None) -> Stream[list[A_co], E_co, F_co]:
         """Collect items into lists.
 
         Args:
@@ -143,7 +143,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             ValueError: If *size* is below 1, or *within* not above 0.
         """
         if within is not None:
-            number("batch", "within", within, above=True, others=" or None")
+            within = in_seconds("batch", "within", within, above=True, others=" or None")
         return Batches(self, count("batch", "size", size), within)
 
     def flat_map(
@@ -174,13 +174,13 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         a_function("traverse", "function", function, "a program")
         return TraverseItems(self, function, count("traverse", "concurrency", concurrency), ordered)
 
-    def throttle(self, items: int, per: float) -> Stream[A_co, E_co, F_co]:
+    def throttle(self, items: int, per: Duration) -> Stream[A_co, E_co, F_co]:
         """Limit the rate to *items* per *per* seconds. The sources wait.
 
         Raises:
             ValueError: If *items* is below 1, or *per* not above 0.
         """
-        per = number("throttle", "per", per, above=True)
+        per = in_seconds("throttle", "per", per, above=True)
         return Throttle(self, count("throttle", "items", items), per)
 
     def merge(self, *others: Stream[B, E2, F2]) -> Stream[A_co | B, E_co | E2, F_co | F2]:

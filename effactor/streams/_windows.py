@@ -15,7 +15,7 @@ from typing import (
     final,
 )
 
-from effactor._arguments import number
+from effactor._arguments import Duration, in_seconds
 from effactor.streams._event_time import EPOCH, LONGEST, Field, part_of
 
 if TYPE_CHECKING:
@@ -65,14 +65,19 @@ class Windows:
 
 
 def tumbling(
-    size: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
+    size: Duration, *, time: Field | None = None, late: Duration = 0, ahead: Duration = 900
 ) -> Windows:
     """Create windows that do not overlap. The arguments are those of `hopping`."""
     return _windows("tumbling", size, size, time, late, ahead)
 
 
 def hopping(
-    size: float, step: float, *, time: Field | None = None, late: float = 0, ahead: float = 900
+    size: Duration,
+    step: Duration,
+    *,
+    time: Field | None = None,
+    late: Duration = 0,
+    ahead: Duration = 900,
 ) -> Windows:
     """Create windows that overlap.
 
@@ -94,13 +99,15 @@ def hopping(
 
 
 def _windows(
-    where: str, size: float, step: float, time: Field | None, late: float, ahead: float
+    where: str, size: Duration, step: Duration, time: Field | None, late: Duration, ahead: Duration
 ) -> Windows:
     least = timedelta.resolution.total_seconds()
-    number(where, "size", size, least=least, most=LONGEST)
-    number(where, "step", step, least=max(least, size / _MAX_WINDOWS_PER_EVENT), most=size)
-    number(where, "late", late, most=LONGEST)
-    number(where, "ahead", ahead, most=LONGEST)
+    size = in_seconds(where, "size", size, least=least, most=LONGEST)
+    step = in_seconds(
+        where, "step", step, least=max(least, size / _MAX_WINDOWS_PER_EVENT), most=size
+    )
+    late = in_seconds(where, "late", late, most=LONGEST)
+    ahead = in_seconds(where, "ahead", ahead, most=LONGEST)
     return Windows(
         size=timedelta(seconds=size),
         step=timedelta(seconds=step),

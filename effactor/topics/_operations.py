@@ -6,7 +6,7 @@ from typing import Any, Never, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, waiting_time
+from effactor._arguments import Duration, check_type, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import AskFailed
@@ -100,7 +100,7 @@ def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Prog
 
 
 def free_publish_gather(
-    topic: Topic[M], message: M, *, timeout: float | None = None
+    topic: Topic[M], message: M, *, timeout: Duration | None = None
 ) -> Program[list[Exit[Any, AskFailed]], Never]:
     """Ask all subscribers of a topic concurrently, and return their replies.
 
@@ -120,7 +120,7 @@ def free_publish_gather(
     """
     a_topic("free_publish_gather", topic)
     topic.key_of(message)  # raises if the message does not fit the topic
-    waiting_time("free_publish_gather", timeout)
+    timeout = waiting_time("free_publish_gather", timeout)
 
     def ask_all(refs: tuple[ActorRef[Any], ...]) -> Program[list[Exit[Any, AskFailed]], Never]:
         return gather([free_ask(ref, message, timeout=timeout) for ref in refs], mode="collect")

@@ -12,7 +12,14 @@ from zlib import crc32
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_callable, check_choice, check_type, count, number
+from effactor._arguments import (
+    Duration,
+    check_callable,
+    check_choice,
+    check_type,
+    count,
+    in_seconds,
+)
 from effactor._quoting import error_text, quoted
 from effactor._type_hints import named
 from effactor.actors._annotations import message_types
@@ -281,7 +288,7 @@ class Subscription(Generic[M]):
     group: str | None = None
     own: bool = False
     max_attempts: int = MAX_ATTEMPTS
-    lease: float = 60.0
+    lease: Duration = 60.0
     undecodable: Undecodable = "dead_letter"
     pause: Schedule[Any] = field(default=PAUSE, hash=False)
 
@@ -310,7 +317,7 @@ class Subscription(Generic[M]):
                     f"{where}: own=True cannot be used with a group; leave one of them out"
                 )
         check_attempts(where, self.max_attempts, self.pause)
-        number(where, "lease", self.lease, above=True)
+        object.__setattr__(self, "lease", in_seconds(where, "lease", self.lease, above=True))
         check_choice(where, "undecodable", self.undecodable, get_args(Undecodable))
 
     def matches(self, name: str) -> bool:

@@ -48,7 +48,7 @@ Words = tuple[str, ...]
 Value = tuple[Callable[[], Any], type[BaseException], Words]
 Use = tuple[Callable[[Any, Any], Any], type[BaseException], Words]
 
-SECOND = timedelta(seconds=1)
+OVERDUE = timedelta(seconds=-1)
 AT: ActorRef[Any] = ActorRef.at("/echo")
 
 
@@ -112,7 +112,7 @@ VALUES: list[Value] = [
     (lambda: options(priority=1.5), TypeError, ("SendOptions: priority", "1.5")),
     (lambda: options(time_to_live=-1), ValueError, ("SendOptions: time_to_live", "-1")),
     (lambda: options(time_to_live=math.nan), ValueError, ("SendOptions: time_to_live", "nan")),
-    (lambda: options(time_to_live=SECOND), TypeError, ("time_to_live", "total_seconds()")),
+    (lambda: options(time_to_live=OVERDUE), ValueError, ("time_to_live", "timedelta(")),
     (lambda: options(cancellation=5), TypeError, ("SendOptions: cancellation", "5")),
     (
         lambda: options(cancellation=CancellationToken),
@@ -346,7 +346,7 @@ def of_messages() -> list[Use]:
             (-1, ValueError, "-1"),
             (math.nan, ValueError, "nan"),
             (True, TypeError, "True"),
-            (SECOND, TypeError, "total_seconds()"),
+            (OVERDUE, ValueError, "timedelta("),
         ):
 
             def call(s: Any, r: Any, name: str = name, timeout: Any = timeout) -> Any:
@@ -408,7 +408,7 @@ INSIDE: list[Use] = [
     (lambda a, r: a.stop_self("kill"), ValueError, ("stop: mode", "'kill'")),
     (lambda a, r: a.start(), RuntimeError, ("start: this Echo already runs", "create a new")),
     (lambda a, r: a.context.ask(r, "x", name="n"), ValueError, ("ask: name", "ephemeral child")),
-    (lambda a, r: a.context.ask(Echo, "x", timeout=SECOND), TypeError, ("ask: timeout", "total_")),
+    (lambda a, r: a.context.ask(Echo, "x", timeout=OVERDUE), ValueError, ("ask: timeout",)),
     (lambda a, r: a.context.sequence(5), TypeError, ("sequence: asks", "5")),
     (lambda a, r: a.context.sequence([r]), TypeError, ("sequence", "(target, message)")),
     (
@@ -460,7 +460,7 @@ INSIDE: list[Use] = [
         TypeError,
         ("schedule_once: to", "ActorRef.at('/echo')"),
     ),
-    (lambda a, r: a.context.schedule_once(-1, "x"), ValueError, ("schedule_once: delay", "-1")),
+    (lambda a, r: a.context.schedule_once(math.nan, "x"), ValueError, ("delay", "nan")),
     (lambda a, r: a.context.every(0, "x"), ValueError, ("every: interval", "0")),
     (lambda a, r: a.context.every(1, "x", Echo), TypeError, ("every: to", "spawn the actor")),
     (lambda a, r: a.context.system.shutdown(), RuntimeError, ("shutdown waits", "outside")),

@@ -89,7 +89,12 @@ async def test_a_class_that_only_has_an_execute_is_refused_at_once_w34(system: A
             TypeError,
             r"Odd: card must be an AgentCard, got 'x'; write card = AgentCard\(",
         ),
-        ("time_limit", "5", TypeError, "Odd: time_limit must be a number of seconds, got '5'"),
+        (
+            "time_limit",
+            "5",
+            TypeError,
+            "Odd: time_limit must be a number of seconds or a timedelta, got '5'",
+        ),
         ("time_limit", -5, ValueError, "Odd: time_limit must be a finite number of seconds >= 0"),
         ("retries", "twice", TypeError, "Odd: retries must be a Schedule or a number of"),
         ("retries", -1, ValueError, "Odd: retries must be a whole number >= 0, got -1"),

@@ -31,7 +31,7 @@ ActorSystem Message handler pool Terminated SendOptions Middleware Mailbox Memor
 FastMailbox ThreadedMailbox OneForOneStrategy AllForOneStrategy Directive StopMode StopPolicy
 AfterIdle AfterMessage VirtualActorRegistry RegistryStore EffactorError AskFailed AskTimeout
 ActorStopped HandlerFailed Unhandled MailboxFull MessageDropped AskLost NonDeterminism
-EscapedEffect Deadlock Failed Timeout free_signal virtual
+EscapedEffect Deadlock Failed Timeout free_signal virtual free_run free_start
 """
 PARTS = [
     *("actors", "agents", "consistency", "coordination", "errors", "events", "faults", "flow"),
@@ -46,9 +46,9 @@ COMPAT: list[Any] = [
 MODULES: list[Any] = [effactor, *HOMES, *COMPAT]
 
 
-def test_effactor_has_the_82_common_names() -> None:
+def test_effactor_has_the_84_common_names() -> None:
     assert sorted(effactor.__all__) == sorted(COMMON.split())
-    assert len(effactor.__all__) == 82
+    assert len(effactor.__all__) == 84
 
 
 def test_each_name_has_one_home() -> None:

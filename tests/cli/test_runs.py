@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor_interpreters.storage import database
+from effactor_interpreters.storage import sqlite
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
@@ -27,6 +27,7 @@ from effactor import (
 )
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable
+from effactor.programs import free_progress, free_run, gather
 
 class Declined(Exception):
     pass
@@ -81,6 +82,34 @@ async def resume(programs, run, condition, call=None):
         if call is not None:
             await durable.start(call, id=run)
         await until(durable, run, condition)
+
+@program
+def survey():
+    yield from free_progress({"asked": 3})
+    return (yield from free_signal("score", int))
+
+async def begin_survey(where):
+    async with ActorSystem() as system, Durable(system, where, [survey]) as durable:
+        await durable.start(survey(), id="survey")
+        await durable.signal("survey", "scroe", 5)
+        await durable.signal("survey", "score", "five")
+        await until(durable, "survey", lambda status: "set aside" in str(status.waits))
+
+async def end_survey(where):
+    async with ActorSystem() as system, Durable(system, where, [survey]) as durable:
+        await durable.result("survey")
+
+@program
+def visit(number):
+    yield from free_call(divmod, 1, number % 22)
+
+@program
+def tour():
+    yield from gather([free_run(visit(n), id=f"visit/{n}").exit() for n in range(1, 23)])
+
+async def take_tour(where):
+    async with ActorSystem() as system, Durable(system, where, [tour, visit]) as durable:
+        await durable.run(tour(), id="tour")
 
 async def own():
     async with ActorSystem() as system, Durable(
@@ -140,6 +169,93 @@ def test_list_has_a_line_for_each_run(shop: Shell) -> None:
     assert run["started"].endswith("+00:00")
 
 
+def test_list_has_filters_and_pages(shop: Shell) -> None:
+    def ids(options: str) -> list[str]:
+        return [run["id"] for run in data(shop, f"list shop.db {options}")]
+
+    assert ids("--prefix de") == ["declined"]
+    assert ids("--program order --since 1h --after paid") == ["declined", "waiting"]
+    assert ids("--program other") == []
+    assert ids("--since 2999-01-31") == []
+    assert ids("--limit 3") == ["paid", "declined", "waiting"]
+    first_page = shop.effactor("runs", "list", "shop.db", "--limit", "2", "--json")
+    assert len(json.loads(first_page.out)) == 2
+    assert "add --after declined" in first_page.err
+
+
+def test_list_reads_one_page_by_default(shop: Shell) -> None:
+    numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200)"
+    columns = "runs (id, call, state, started)"
+    sql(f"{numbers} INSERT INTO {columns} SELECT i, 'f()', 'running', 1.0 FROM n")  # noqa: S608
+    assert len(shop.effactor("runs", "list", "shop.db").out.splitlines()) == 100
+
+
+def operate_a_survey(shell: Shell, database: str) -> None:
+    shell.write("purchases.py", ORDERS)
+    python(f"begin_survey({database!r})")
+    assert lines(shell, f"list {database}") == ["TIME running survey survey()"]
+    reason = "it does not fit int: Expected `int`, got `str`"
+    assert lines(shell, f"show {database} survey")[2:] == [
+        f"2 TIME signal 'score', set aside: {reason} -> 'five'",
+        f"waits for signal 'score' (1 set aside; the last because {reason})",
+        "unread signals: 'scroe'",
+        "progress: {'asked': 3}",
+        "running",
+    ]
+    for _ in range(2):
+        lines(shell, f"signal {database} survey score 5 --key delivery-1")
+    run = data(shell, f"show {database} survey")
+    assert len(run["inbox"]) == 1
+    assert run["progress"] == {"asked": 3}
+    assert data(shell, f"check {database} purchases") == []
+    python(f"end_survey({database!r})")
+    assert lines(shell, f"result {database} survey") == ["5"]
+    assert data(shell, f"prune {database} --older-than 0") == {"deleted": 1}
+
+
+def test_an_operator_sees_why_a_run_waits_and_sends_the_right_signal(shell: Shell) -> None:
+    operate_a_survey(shell, "shop.db")
+
+
+def test_the_commands_work_on_postgres(shell: Shell, postgres_url: str) -> None:
+    operate_a_survey(shell, postgres_url)
+
+
+@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.slow)])
+def test_show_names_the_parent_and_lists_failed_children_first(
+    shell: Shell, request: pytest.FixtureRequest, kind: str
+) -> None:
+    database = "shop.db" if kind == "file" else request.getfixturevalue("postgres_url")
+    shell.write("purchases.py", ORDERS)
+    python(f"take_tour({database!r})")
+    assert "started by 'tour'" in lines(shell, f"show {database} visit/1")
+    assert "children: 1 failed, 21 succeeded" in lines(shell, f"show {database} tour")
+    children = data(shell, f"show {database} tour")["children"]
+    assert children[0] == {"id": "visit/22", "state": "failed"}
+    assert len(children) == 20
+
+
+def test_no_command_creates_tables_or_shows_the_password(
+    shop: Shell, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    for command, error in {
+        f"list {postgres_url}": "has no tables of effactor",
+        f"signal {postgres_url} a b": "has no tables of effactor",
+        f"prune shop.db --older-than 1 --store {postgres_url}": "has no tables of effactor",
+        f"list {postgres_url.replace('sesame', 'sesame2')}": "check the user and the password",
+        f"list {postgres_url.replace('//', '/')}": "or a URL such as",
+        f"{postgres_url} list": "no such command",
+        f"list shop.db {postgres_url}": "unexpected extra argument",
+        f"show shop.db {postgres_url}": "has no run with the id",
+    }.items():
+        said = shop.effactor("runs", *command.split())
+        assert said.status == 2, command
+        assert error in said.err
+        assert "sesame" not in said.err
+    tables = "SELECT tablename FROM pg_tables WHERE tablename LIKE 'effactor%'"
+    assert not postgres_server.sql(tables, postgres_url)
+
+
 def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> None:
     assert lines(shop, "signal shop.db waiting note hello") == ["sent note: 'hello'"]
     shown = lines(shop, "show shop.db waiting")
@@ -149,6 +265,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
         "2 TIME call abs(-1) -> 1",
         "waits for signal 'approved'",
         "in the inbox since TIME: signal 'note' -> 'hello'",
+        "unread signals: 'note'",
         "running",
     ]
     assert lines(shop, "show shop.db paid")[-2] == "4 TIME succeeded -> Receipt(total=1)"
@@ -253,7 +370,7 @@ def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
 
 @pytest.mark.parametrize(("short", "long"), [("1w", "2w"), ("9.5d", "11d"), ("239h", "241h")])
 def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> None:
-    sql("UPDATE runs SET changed = changed - 10 * 86400")
+    sql("UPDATE runs SET state_changed = state_changed - 10 * 86400")
     for age in (long, "14401m", "864100s", "864100"):
         assert data(shop, f"prune shop.db --older-than {age}") == {"deleted": 0}
     assert lines(shop, f"prune shop.db --older-than {short}") == ["deleted runs: 2"]
@@ -293,8 +410,8 @@ def test_prune_deletes_the_old_replies_in_postgres(
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     evil = "'a' || char(27, 10, 13, 127, 155, 8238) || 'b'"
     waits = f"json_array(json_array('0', 'step', {evil}))"
-    sql(f"UPDATE runs SET call = {evil}, reason = {evil}, waits = {waits}")  # noqa: S608
-    sql(f"UPDATE events SET what = {evil}, body = {evil}")  # noqa: S608
+    sql(f"UPDATE runs SET call = {evil}, reason = {evil}")  # noqa: S608
+    sql(f"UPDATE events SET what = {evil}, body = {evil}, waits = {waits}")  # noqa: S608
     shows = [f"show shop.db waiting --format {name}" for name in ("text", "mermaid", "html")]
     for command in ("list shop.db", "list shop.db --json", "show shop.db paid --json", *shows):
         said = shop.effactor("runs", *command.split())
@@ -309,7 +426,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
     sql("VACUUM INTO 'newer.db'")
     sql("PRAGMA application_id = 1162232131", "newer.db")
     sql("PRAGMA user_version = 99", "newer.db")
-    monkeypatch.setattr(database, "LOCK_TIMEOUT", 0.05)
+    monkeypatch.setattr(sqlite, "LOCK_TIMEOUT", 0.05)
     with closing(sqlite3.connect("shop.db", isolation_level=None)) as other:
         other.execute("BEGIN IMMEDIATE")
         locked = shop.effactor("runs", "cancel", "shop.db", "waiting")
@@ -320,6 +437,11 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
         "": "missing command",
         "list missing.db": "'missing.db' does not exist",
         "prune shop.db --older-than 1 --store missing.db": "'missing.db' does not exist",
+        "list .": "is not a file",
+        "list temporal://localhost:7233/default/shop": "temporal workflow list",
+        "list shop.db --since yesterday": "--since must be an age",
+        "list shop.db --since 99999999w": "--since must be an age",
+        "list shop.db --after nobody": "has no run with the id 'nobody'",
         "list empty.db": "empty.db is empty",
         "list purchases.py": "it is not a file of effactor",
         "list other.db": "it is not a file of effactor",

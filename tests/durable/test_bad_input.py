@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
+from datetime import datetime
 from inspect import unwrap
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Book, Note, as_main, life, outsider, process, simulated
+from lives import DAY, Book, Note, as_main, engine_of, life, outsider, process, simulated
 
 from effactor import (
     ActorSystem,
@@ -26,8 +27,8 @@ from effactor import (
 from effactor.errors import RunStuck, StoreFailed, Unencodable
 from effactor.interpreters import Durable
 from effactor.programs import Sleep
-from effactor_interpreters.durable import sql_driver, sql_engine
-from effactor_interpreters.storage import database
+from effactor_interpreters.durable.sql import replica
+from effactor_interpreters.storage import sqlite
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -79,6 +80,15 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.restart("8", at=0), ValueError, "at must be"),
     (lambda d: d.restart("8", at="1"), TypeError, "at must be"),
     (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
+    (lambda d: d.runs(program=order(1)), TypeError, "a function with @program, or its name"),
+    (lambda d: d.runs(since=datetime(2026, 1, 1)), ValueError, "needs a time zone"),  # noqa: DTZ001
+    (lambda d: d.runs(after="7"), TypeError, "the last RunStatus of a page"),
+    (lambda d: d.runs(limit=0), ValueError, "limit must be"),
+    (lambda d: d.signal("7", "ok", key=1), TypeError, "key must be a string"),
+    (lambda d: d.signal("7", "ok", key=""), ValueError, "key must not be empty"),
+    (lambda d: d.signal("4", "ok", key="a"), LookupError, "no run with the id '4'"),
+    (lambda d: d.start(order(1), id="7" * 1001), ValueError, "at most 1000 bytes"),
+    (lambda d: d.start(order(1), id="7", connection=1), ValueError, "needs runs in Postgres"),
     (lambda d: d.prune(-1), ValueError, "older_than must be"),
     (lambda d: d.__aenter__(), RuntimeError, "open already"),
 ]
@@ -103,6 +113,12 @@ async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> N
         ({"programs": [as_main(pure(1)), as_main(pure(2))]}, ValueError, "two programs"),
         ({"handlers": {int: str}}, TypeError, "a subclass of Effect"),
         ({"grace_period": -1}, ValueError, "grace_period must be"),
+        ({"lease": 0}, ValueError, "lease must be"),
+        (
+            {"where": "postgresql:/ada:sesame@db"},
+            ValueError,
+            "where must be the path of a file, or",
+        ),
         ({"shared": [1]}, TypeError, "shared must be a dict"),
     ],
 )
@@ -115,10 +131,16 @@ async def test_wrong_arguments(arguments: Any, error: type[Exception], words: st
 
 
 @simulated
-async def test_a_run_needs_an_owner() -> None:
-    async with outsider(order) as durable:
-        with pytest.raises(RuntimeError, match="not open; call it inside of"):
-            await durable.start(order(1), id="7")
+async def test_a_caller_is_warned_if_no_process_performs_runs(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    caplog.clear()
+    async with outsider(refund) as durable:
+        running = asyncio.ensure_future(durable.run(refund(1), id="7"))
+        await asyncio.sleep(1)
+        assert "'7' waits until a process enters a Durable of shop.db" in caplog.text
+        async with process(refund):
+            assert await running == 1
 
 
 # ------------------------------------------------------------ real files
@@ -127,15 +149,15 @@ async def test_a_run_needs_an_owner() -> None:
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a path, and shorten the pauses of the engine."""
-    monkeypatch.setattr(sql_engine, "POLL_INTERVAL", 0.005)
-    monkeypatch.setattr(sql_driver, "RETRY_PAUSE", 0.005)
+    monkeypatch.setattr(sqlite.SqliteDatabase, "poll_interval", 0.005)
+    monkeypatch.setattr(replica, "RETRY_PAUSE", 0.005)
     return tmp_path / "shop.db"
 
 
 @pytest.fixture
 def _short_lock_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     """Only for a lock that stays: an ordinary commit of another connection may take longer."""
-    monkeypatch.setattr(database, "LOCK_TIMEOUT", 0.01)
+    monkeypatch.setattr(sqlite, "LOCK_TIMEOUT", 0.01)
 
 
 def execute(file: Path, sql: str) -> None:
@@ -151,9 +173,9 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
         execute(file, "CREATE TABLE runs (x)")
     else:
         asyncio.run(life(pure(1), path=file))
-        execute(file, f"PRAGMA user_version = {3 if kind == 'newer' else 1}")
+        execute(file, f"PRAGMA user_version = {4 if kind == 'newer' else 1}")
     before = file.read_bytes()
-    formats = {"newer": "has format 3.*upgrade", "older": "has format 1.*use a new file"}
+    formats = {"newer": "has format 4.*upgrade", "older": "has format 1.*use a new one"}
     words = formats.get(kind, "not a file of effactor")
     with pytest.raises(StoreFailed, match=words):
         asyncio.run(life(pure(1), path=file))
@@ -186,23 +208,21 @@ async def test_a_lock_that_cannot_be_written_makes_no_owner(
         await life(pure(1), path=file)
 
 
-async def test_the_next_owner_waits_but_not_for_ever(
-    file: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_second_process_uses_the_runs_of_a_file_and_takes_them_over(file: Path) -> None:
     link = file.with_name("link.db")
     link.symlink_to(file)
     main = as_main(free_signal("go"))
-    async with process(main, path=file) as durable:
-        await durable.start(main(), id="r")
-        with monkeypatch.context() as patch:
-            patch.setattr(sql_engine, "LOCK_TIMEOUT", 0.02)
-            with pytest.raises(StoreFailed, match="another Durable owns its runs"):
-                await life(pure(1), path=link)
-        following = asyncio.ensure_future(life(free_signal("go"), path=file))
-        await asyncio.sleep(0.02)
-    async with outsider(path=file) as other:
-        await other.signal("r", "go", 7)
-    assert await following == 7
+    async with AsyncExitStack() as first_process:
+        first = await first_process.enter_async_context(process(main, path=file))
+        async with process(main, path=link) as second:
+            assert engine_of(second).replica is None
+            await second.start(main(), id="a")
+            await second.signal("a", "go", 6)
+            assert await second.result("a") == 6
+            await first.start(main(), id="b")
+            await first_process.aclose()
+            await second.signal("b", "go", 7)
+            assert await second.result("b") == 7
 
 
 async def test_the_owner_notices_the_signal_of_another_connection(file: Path) -> None:
@@ -231,7 +251,7 @@ async def test_a_run_continues_after_its_file_has_failed(file: Path, fault: str)
     main = as_main(free_call(fails).map(len))
     async with process(main, path=file) as durable:
         file_store: Any = durable._store  # pyright: ignore[reportPrivateUsage]
-        connection = file_store._connection
+        connection = file_store.database._connection
         with (
             closing(sqlite3.connect(file, isolation_level=None)) as other,
             pytest.raises(StoreFailed, match=f"shop.db cannot be used: .*{fault}"),

@@ -285,7 +285,8 @@ async def test_free_patched_gives_a_run_one_answer_for_ever(is_old: bool) -> Non
         await life(free_sleep(10).then(REST), 1)
     await life(asking_twice(answers), 20)
     await life(asking_twice(answers))
-    assert answers == [not is_old] * 4
+    assert len(answers) >= 4  # each replay asks again
+    assert set(answers) == {not is_old}
 
 
 @simulated

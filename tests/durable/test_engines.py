@@ -1,4 +1,4 @@
-"""The promises of durable runs as one suite for SQLite and Temporal, in real time.
+"""The promises of durable runs as one suite for SQLite, Postgres and Temporal, in real time.
 
 `test_promises.py` has what needs virtual time. On Temporal each test also runs with a worker that
 forgets the run after each task, and the history of the run goes through the `Replayer`.
@@ -11,6 +11,7 @@ import re
 import time
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import date
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -70,6 +71,7 @@ class Backend(NamedTuple):
 @pytest.fixture(
     params=[
         "sqlite",
+        pytest.param("postgres", marks=pytest.mark.slow),
         pytest.param("temporal", marks=pytest.mark.slow),
         pytest.param("uncached", marks=pytest.mark.slow),
     ]
@@ -77,14 +79,16 @@ class Backend(NamedTuple):
 def backend(request: pytest.FixtureRequest) -> Backend:
     if request.param == "sqlite":
         return Backend("sqlite", url="")
+    if request.param == "postgres":
+        return Backend("postgres", request.getfixturevalue("postgres_server").new_schema())
     return Backend(request.param, request.getfixturevalue("temporal_server").new_url())
 
 
 @pytest.fixture
 async def engine(backend: Backend, tmp_path: Path) -> AsyncIterator[Engine]:
     SEEN.clear()
-    if backend.kind == "sqlite":
-        yield Engine(tmp_path / "shop.db", {})
+    if backend.kind in {"sqlite", "postgres"}:
+        yield Engine(backend.url or tmp_path / "shop.db", {})
         return
     temporal = Engine(backend.url, {"store": tmp_path / "shop.db"})
     if backend.kind == "uncached":
@@ -117,6 +121,26 @@ async def test_a_stored_step_stays_and_one_in_flight_is_repeated_with_its_key(
     assert await engine.finish(twice) == (1, 3)  # an ended run returns its stored result
     assert SEEN[0] != SEEN[1]
     assert SEEN[1] == SEEN[2]
+
+
+@program
+def book_a_day() -> Do[date]:
+    day = yield from free_signal("day", date)
+    yield from free_signal("go")
+    return day
+
+
+async def test_a_signal_that_does_not_fit_its_type_is_set_aside_and_json_is_converted(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with engine.process(book_a_day) as durable:
+        await durable.start(book_a_day(), id=engine.id)
+        await durable.signal(engine.id, "day", "tomorrow")
+        await engine.waits(durable, "1 set aside; the last because it does not fit date")
+        await durable.signal(engine.id, "day", "2030-01-02")
+        await engine.waits(durable, "signal 'go'")
+    assert await engine.finish(book_a_day, signals="go") == date(2030, 1, 2)
+    assert caplog.text.count("has set aside the signal 'day'") == 1
 
 
 class Relay(Actor[str]):

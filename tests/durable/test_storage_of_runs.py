@@ -14,8 +14,8 @@ from effort import scaled
 from lives import (
     DAY,
     as_main,
+    engine_of,
     events_of,
-    journal_of,
     life,
     outsider,
     process,
@@ -29,11 +29,15 @@ from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
 from effactor.programs import Again
 from effactor_interpreters.durable.events import Reaction, RunWait
-from effactor_interpreters.storage.database import Database
+from effactor_interpreters.durable.sql import inbox, journal, ownership
+from effactor_interpreters.durable.sql.ownership import refuse
+from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    from effactor_interpreters.storage.transactions import Transaction
 
 
 @pytest.fixture
@@ -44,6 +48,12 @@ def file(tmp_path: Path) -> Path:
 def sql(file: Path, statement: str, *values: object) -> list[Any]:
     with closing(sqlite3.connect(file)) as db, db:
         return db.execute(statement, values).fetchall()
+
+
+def send_unnoticed(file: Path, name: str) -> None:
+    """Store a signal with the value 7, as a process does whose hints do not arrive."""
+    sql(file, "UPDATE runs SET inbox_count = 1")
+    sql(file, "INSERT INTO inbox VALUES ('r', 1, 0, 'signal', ?, '7')", name)
 
 
 @program
@@ -76,16 +86,16 @@ async def test_a_run_of_n_steps_has_n_plus_two_commits(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     commits: list[bool] = []
-    transact = Database.transact
+    transact = SqliteDatabase.transact
 
-    async def counted(self: Database, function: Any, *, writes: bool = True) -> Any:
+    async def counted(self: SqliteDatabase, function: Any, *, writes: bool = True) -> Any:
         commits.append(writes)
         return await transact(self, function, writes=writes)
 
     body = gather([free_call(abs, number) for number in range(5)], concurrency=1)
     main = as_main(body)
     async with process(main, path=file) as durable:
-        monkeypatch.setattr(Database, "transact", counted)
+        monkeypatch.setattr(SqliteDatabase, "transact", counted)
         await durable.run(main(), id="r")
         assert sum(commits) == 5 + 2
 
@@ -106,10 +116,7 @@ async def test_a_cancellation_that_is_stored_during_a_step_comes_before_the_next
 async def test_a_timeout_reads_the_inbox_before_it_fires(file: Path) -> None:
     async def signal_from_outside() -> None:
         await asyncio.sleep(0)
-        sql(
-            file,
-            "INSERT INTO inbox (run, at, kind, key, body) VALUES ('r', 0, 'signal', 'go', '7')",
-        )
+        send_unnoticed(file, "go")
 
     body = gather([free_signal("go").timeout(0.05), free_call(signal_from_outside).then(pure(1))])
     assert await life(body, path=file) == [7, 1]
@@ -130,29 +137,24 @@ def test_signals_that_come_between_commits_are_each_received_once() -> None:
     assert verdict.ok, str(verdict)
 
 
-@pytest.mark.parametrize(
-    "foreign_write",
-    [
-        "INSERT INTO events VALUES ('r', 1, 0.0, 'cancel', '', '', '', '', '{}', 1)",
-        "UPDATE runs SET state = 'cancelled'",
-    ],
-)
-async def test_an_owner_whose_journal_another_has_written_performs_nothing_more(
-    file: Path, foreign_write: str
-) -> None:
-    def write() -> None:
-        sql(file, foreign_write)
+async def test_an_owner_that_finds_its_event_number_taken_replays_the_journal(file: Path) -> None:
+    def cancel_in_the_journal() -> None:
+        sql(
+            file, "INSERT INTO events VALUES ('r', 1, 0.0, 'cancel', '', '', '', '', '{}', 0, '[]')"
+        )
 
     performed: list[str] = []
-    with pytest.raises(RunStuck, match="another process has written"):
-        await life(free_call(write).then(free_call(performed.append, "a")), path=file)
+    with pytest.raises(RunCancelled):
+        await life(
+            free_call(cancel_in_the_journal).then(free_call(performed.append, "a")), path=file
+        )
     assert performed == []
     assert sql(file, "SELECT 1 FROM events WHERE kind = 'step'") == []
 
 
 async def test_a_signal_that_is_in_the_inbox_at_the_end_stays_in_the_journal(file: Path) -> None:
     def signal_from_outside() -> None:
-        sql(file, "INSERT INTO inbox (run, at, kind, key, body) VALUES ('r', 0, 'signal', 'a', 7)")
+        send_unnoticed(file, "a")
 
     await life(free_call(signal_from_outside), path=file)
     assert sql(file, "SELECT key, body FROM events WHERE kind = 'signal'") == [("a", "7")]
@@ -209,15 +211,17 @@ async def test_a_journal_that_is_replaced_while_it_is_read_is_read_again(file: P
     async with process(long_then_again, path=file) as durable:
         await durable.start(long_then_again(True), id="r")
         await waiting(durable)
-        journal = journal_of(durable)
-        first_page = await journal.page("r", -1)
+        database = engine_of(durable).database
+        first_page = await database.read(lambda: journal.read_page("r"))
         await durable.signal("r", "go")
         await until(lambda: len(sql(file, "SELECT 1 FROM events")) == 2)
-        assert len((await journal.events("r", first_page)).events) == 2
+        assert len((await journal.read_events(database, "r", first_page)).events) == 2
 
 
 @simulated
-async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed() -> None:
+async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     attempts: list[None] = []
 
     @program
@@ -226,15 +230,12 @@ async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed(
         yield from pure(None)
         return object() if len(attempts) == 1 else "mended"
 
+    def signal_and_refuse(*arguments: Any, **options: Any) -> Transaction[bool]:
+        yield from inbox.send("r", "signal", "again", "null", 0.0)
+        return (yield from refuse(*arguments, **options))
+
+    monkeypatch.setattr(ownership, "refuse", signal_and_refuse)
     async with process(main) as durable:
-        journal = journal_of(durable)
-        mark_stuck = journal.mark_stuck
-
-        async def mark_stuck_and_signal(*arguments: Any, **options: Any) -> None:
-            await mark_stuck(*arguments, **options)
-            await durable.signal("r", "again")
-
-        vars(journal)["mark_stuck"] = mark_stuck_and_signal
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         assert (await durable.status("r")).state == "succeeded"
@@ -262,7 +263,7 @@ async def test_a_run_has_its_program_its_waits_and_its_reason_as_fields(file: Pa
     async with process(counting, path=file) as durable:
         await durable.start(counting(0), id="r")
         await waiting(durable)
-    [(waits, running_since)] = sql(file, "SELECT waits, state_changed FROM runs")
+    [(waits, running_since)] = sql(file, "SELECT waits, state_changed FROM runs JOIN events")
     assert RunWait(*json.loads(waits)[0]).kind == "signal"
     sql(file, "UPDATE events SET reaction = replace(reaction, 'go', 'stop')")
     async with process(counting, path=file) as durable:

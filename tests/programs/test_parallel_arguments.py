@@ -158,27 +158,22 @@ WRONG: list[tuple[Any, type[Exception], str]] = [
     (
         lambda: p.timeout("1"),
         TypeError,
-        "timeout: seconds must be a number of seconds, got '1'",
+        "timeout: seconds must be a number of seconds or a timedelta, got '1'",
     ),
     (
         lambda: p.timeout(True),
         TypeError,
-        "timeout: seconds must be a number of seconds, got True",
+        "timeout: seconds must be a number of seconds or a timedelta, got True",
     ),
     (
         lambda: p.timeout(None),
         TypeError,
-        "timeout: seconds must be a number of seconds, got None",
-    ),
-    (
-        lambda: p.deadline(-1),
-        ValueError,
-        "deadline: seconds must be a finite number of seconds >= 0, got -1",
+        "timeout: seconds must be a number of seconds or a timedelta, got None",
     ),
     (
         lambda: p.deadline(float("inf")),
         ValueError,
-        "deadline: seconds must be a finite number of seconds >= 0, got inf",
+        "deadline: seconds must be a finite number of seconds, got inf",
     ),
 ]
 

@@ -479,8 +479,11 @@ def test_a_repr_shows_the_schedule() -> None:
         (lambda: work().retry(-1), "retry: schedule must be a whole number >= 0, got -1"),
         (lambda: work().repeat(None), "repeat: schedule must be a Schedule"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: work().repeat(2.0), "repetitions, got 2.0"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: work().delayed(-1), "delayed: seconds must be a finite number of seconds >= 0"),
-        (lambda: work().delayed(None), "delayed: seconds must be a number of seconds, got None"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: work().delayed(float("inf")), "delayed: seconds must be a finite number of"),
+        (
+            lambda: work().delayed(None),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+            "delayed: seconds must be a number of seconds or a timedelta, got None",
+        ),
         (lambda: every(0, work()), "every: seconds must be a finite number of seconds >= 1e-06"),
         (lambda: every(1, work), "every: program must be a Program, .*call it"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: every(work(), 1), "every: program must be a Program, got 1"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

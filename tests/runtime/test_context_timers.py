@@ -224,7 +224,7 @@ def test_wrong_arguments_are_errors_at_once(world: World) -> None:
             with pytest.raises(TypeError, match="schedule_once: delay must be a number"):
                 context.schedule_once("5", Tick())
             with pytest.raises(ValueError, match="schedule_once: delay must be a finite number"):
-                context.schedule_once(-5, Tick())
+                context.schedule_once(float("nan"), Tick())
             with pytest.raises(TypeError, match="every: interval must be a number"):
                 context.every(None, Tick())
             with pytest.raises(ValueError, match="every: interval must be"):

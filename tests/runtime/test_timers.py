@@ -210,11 +210,13 @@ def test_a_timer_is_equal_to_itself_alone_and_is_not_pickled() -> None:
 
 @pytest.mark.parametrize("delay", [None, "5", True, ActorRef.at("/clock")])
 def test_a_delay_that_is_no_number_is_refused(delay: Any) -> None:
-    with pytest.raises(TypeError, match="schedule_once: delay must be a number of seconds, got"):
+    with pytest.raises(
+        TypeError, match="schedule_once: delay must be a number of seconds or a timedelta, got"
+    ):
         _ = schedule_once(delay, ActorRef.at("/clock"), Tick())
 
 
-@pytest.mark.parametrize("delay", [-1, float("nan"), float("inf")])
+@pytest.mark.parametrize("delay", [float("-inf"), float("nan"), float("inf")])
 def test_a_delay_that_is_no_time_is_refused(delay: float) -> None:
     with pytest.raises(ValueError, match="schedule_once: delay must be a finite number"):
         _ = schedule_once(delay, ActorRef.at("/clock"), Tick())

@@ -216,9 +216,15 @@ NAN = math.nan
         (lambda: spaced(NAN), "spaced: seconds must be a finite number of seconds >= 0, got nan"),
         (lambda: spaced(math.inf), "must be a finite number of seconds >= 0, got inf"),
         (lambda: spaced(10**400), "must be a finite number of seconds >= 0, got 1000"),
-        (lambda: spaced(False), "spaced: seconds must be a number of seconds, got False"),
-        (lambda: spaced("1"), "spaced: seconds must be a number of seconds, got '1'"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: spaced(timedelta(1)), r"got .*timedelta.*; give its total_seconds\(\)"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (
+            lambda: spaced(False),
+            "spaced: seconds must be a number of seconds or a timedelta, got False",
+        ),
+        (
+            lambda: spaced("1"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+            "spaced: seconds must be a number of seconds or a timedelta, got '1'",
+        ),
+        (lambda: spaced(timedelta(-1)), r">= 0, got .*timedelta"),
         (lambda: fixed(0), "fixed: seconds must be a finite number of seconds >= 1e-06, got 0"),
         (lambda: exponential(-1), "exponential: base must be"),
         (lambda: exponential(1, 0.5), "exponential: factor must be a finite number >= 1, got 0.5"),

@@ -380,7 +380,7 @@ def test_a_long_counted_loop_reaches_no_timeout_and_an_endless_one_is_a_livelock
         ({"order": "fifo"}, 'order must be "any" or "asyncio", got \'fifo\''),
         ({"max_delay": -1}, "max_delay must be a finite number of seconds >= 0, or math.inf"),
         ({"max_delay": math.nan}, "max_delay must be"),
-        ({"max_delay": "1"}, "max_delay must be a number of seconds, got '1'"),
+        ({"max_delay": "1"}, "max_delay must be a number of seconds or a timedelta, got '1'"),
     ],
 )
 def test_wrong_assumptions_are_refused(options: dict[str, Any], said: str) -> None:

@@ -15,16 +15,17 @@ import pytest
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
-from effactor_interpreters.storage import database as database_module
-from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage import sqlite as database_module
+from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.sqlite_files import FileConnection
-from effactor_interpreters.storage.store import StoredActor, StoredReply
+from effactor_interpreters.storage.store import Store, StoredActor, StoredReply
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
     from pathlib import Path
 
 REPLY = StoredReply("first", 100.0, "Deposit 00", "5")
+NEW = StoredActor(0, None, None)
 
 
 @pytest.fixture
@@ -33,8 +34,8 @@ def file(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-async def database(file: Path) -> AsyncIterator[Database]:
-    opened = Database(str(file))
+async def database(file: Path) -> AsyncIterator[SqliteDatabase]:
+    opened = SqliteDatabase(str(file))
     yield opened
     opened.disown()
     await opened.close()
@@ -75,7 +76,7 @@ def modes_beside(file: Path) -> dict[str, int]:
     ("pragma", "expected"), [("journal_mode", "wal"), ("synchronous", 2), ("fullfsync", 1)]
 )
 async def test_each_commit_is_synced_to_the_disk(
-    database: Database, pragma: str, expected: object
+    database: SqliteDatabase, pragma: str, expected: object
 ) -> None:
     # Only a cut of the power could show more. SQLite calls the level 2 FULL.
     row = await database.transact(lambda db: db.execute(f"PRAGMA {pragma}").fetchone())
@@ -83,7 +84,7 @@ async def test_each_commit_is_synced_to_the_disk(
 
 
 async def test_a_transaction_returns_only_after_its_commit_and_the_loop_runs_meanwhile(
-    database: Database, monkeypatch: pytest.MonkeyPatch
+    database: SqliteDatabase, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loop = asyncio.get_running_loop()
     has_begun = asyncio.Event()
@@ -104,7 +105,7 @@ async def test_a_transaction_returns_only_after_its_commit_and_the_loop_runs_mea
 
 
 async def test_transactions_that_wait_share_one_commit_in_the_order_of_their_calls(
-    database: Database, file: Path
+    database: SqliteDatabase, file: Path
 ) -> None:
     statements: list[str] = []
     await database.transact(lambda db: db.set_trace_callback(statements.append))
@@ -115,7 +116,7 @@ async def test_transactions_that_wait_share_one_commit_in_the_order_of_their_cal
 
 
 async def test_a_transaction_that_raises_is_rolled_back_and_its_neighbors_are_not(
-    database: Database, file: Path
+    database: SqliteDatabase, file: Path
 ) -> None:
     error = LookupError("no such run")
     functions = [insert("a"), insert("b", error), insert("c")]
@@ -125,7 +126,7 @@ async def test_a_transaction_that_raises_is_rolled_back_and_its_neighbors_are_no
 
 
 async def test_an_error_of_sqlite_fails_and_undoes_all_transactions_of_its_commit(
-    database: Database, file: Path
+    database: SqliteDatabase, file: Path
 ) -> None:
     functions = [insert("a"), insert("b", sqlite3.OperationalError("the disk is gone"))]
     outcomes = await asyncio.gather(*map(database.transact, functions), return_exceptions=True)
@@ -135,7 +136,7 @@ async def test_an_error_of_sqlite_fails_and_undoes_all_transactions_of_its_commi
 
 
 async def test_the_loop_runs_while_another_connection_has_the_lock(
-    database: Database, file: Path, monkeypatch: pytest.MonkeyPatch
+    database: SqliteDatabase, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(database_module, "LOCK_TIMEOUT", 3.0)  # for which a blocked loop would wait
     with closing(sqlite3.connect(file, isolation_level=None)) as other:
@@ -149,7 +150,7 @@ async def test_the_loop_runs_while_another_connection_has_the_lock(
 
 
 async def test_a_transaction_that_is_cancelled_while_it_waits_does_not_run(
-    database: Database, file: Path
+    database: SqliteDatabase, file: Path
 ) -> None:
     cancelled = asyncio.create_task(database.transact(insert("a")))
     following = asyncio.create_task(database.transact(insert("b")))
@@ -160,7 +161,7 @@ async def test_a_transaction_that_is_cancelled_while_it_waits_does_not_run(
 
 
 async def test_closing_waits_for_transactions_and_a_later_one_opens_the_file_again(
-    database: Database, file: Path
+    database: SqliteDatabase, file: Path
 ) -> None:
     writing = asyncio.create_task(database.transact(insert("a")))
     await asyncio.sleep(0)
@@ -172,21 +173,23 @@ async def test_closing_waits_for_transactions_and_a_later_one_opens_the_file_aga
 
 
 async def test_a_save_with_an_outdated_version_stores_neither_state_nor_reply(
-    database: Database,
+    database: SqliteDatabase,
 ) -> None:
-    assert await database.save("ada", 0, "5", REPLY)
-    assert not await database.save("ada", 0, "7", REPLY._replace(id="second"))
-    assert await database.load("ada", "first") == StoredActor(1, "5", REPLY)
-    assert await database.load("ada", "second") == StoredActor(1, "5", None)
+    assert await Store(database).save("ada", NEW, "5", REPLY)
+    assert not await Store(database).save("ada", NEW, "7", REPLY._replace(id="second"))
+    assert await Store(database).load("ada", "first") == StoredActor(1, "5", REPLY)
+    assert await Store(database).load("ada", "second") == StoredActor(1, "5", None)
 
 
-async def test_only_one_database_owns_the_runs_of_a_file(database: Database, file: Path) -> None:
-    other = Database(str(file))
-    assert database.own(print)
-    assert not database.own(print)
-    assert not other.own(print)
+async def test_only_one_database_owns_the_runs_of_a_file(
+    database: SqliteDatabase, file: Path
+) -> None:
+    other = SqliteDatabase(str(file))
+    assert database.own()
+    assert not database.own()
+    assert not other.own()
     database.disown()
-    assert other.own(print)
+    assert other.own()
     other.disown()
 
 
@@ -214,14 +217,14 @@ def delete_the_log(file: Path) -> None:
 
 @pytest.mark.parametrize("damage", [delete, replace_by_a_backup, delete_the_log])
 async def test_nothing_is_confirmed_after_a_file_was_deleted_or_replaced(
-    database: Database, file: Path, damage: Callable[[Path], None]
+    database: SqliteDatabase, file: Path, damage: Callable[[Path], None]
 ) -> None:
     await database.transact(insert("a"))
     damage(file)
     with pytest.raises(StoreFailed, match="was deleted or replaced while it was open; stop all"):
-        await database.save("ada", 0, "5", REPLY)
+        await Store(database).save("ada", NEW, "5", REPLY)
     with pytest.raises(StoreFailed, match="was deleted or replaced"):
-        await database.load("ada", REPLY.id)  # a retry must not find its reply
+        await Store(database).load("ada", REPLY.id)  # a retry must not find its reply
 
 
 async def test_a_registry_store_notices_that_its_file_was_deleted(file: Path) -> None:
@@ -234,8 +237,8 @@ async def test_a_registry_store_notices_that_its_file_was_deleted(file: Path) ->
 
 @pytest.mark.usefixtures("_usual_umask")
 async def test_new_files_are_private(file: Path) -> None:
-    database = Database(str(file))
-    database.own(print)
+    database = SqliteDatabase(str(file))
+    database.own()
     await database.transact(insert("a"))
     with closing(SQLiteRegistryStore(file.with_name("ids.db"))) as store:
         await store.put("a")
@@ -249,8 +252,8 @@ async def test_new_files_are_private(file: Path) -> None:
 @pytest.mark.usefixtures("_usual_umask")
 async def test_an_existing_file_keeps_its_mode_and_passes_it_on(file: Path) -> None:
     create_for_the_group(file)
-    database = Database(str(file))
-    database.own(print)
+    database = SqliteDatabase(str(file))
+    database.own()
     await database.transact(insert("a"))
     modes = modes_beside(file)
     database.disown()

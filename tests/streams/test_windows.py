@@ -75,7 +75,7 @@ def as_any(value: Any) -> Any:
         (lambda: moment("f", datetime(2020, 1, 1)), TypeError, "datetime with a time zone"),  # noqa: DTZ001
         (lambda: moment("f", "noon"), TypeError, "got 'noon'"),
         (lambda: tumbling(0), ValueError, "tumbling: size must be"),
-        (lambda: tumbling(as_any(timedelta(1))), TypeError, "total_seconds"),
+        (lambda: tumbling(timedelta(0)), ValueError, "size"),
         (lambda: hopping(10, 11), ValueError, "hopping: step must be"),
         (lambda: hopping(3600, 1), ValueError, "from 3.6 to 3600"),
         (lambda: tumbling(10, late=-1), ValueError, "tumbling: late must be"),

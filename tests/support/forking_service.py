@@ -13,23 +13,25 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
-from effactor_interpreters.storage.database import Database
-from effactor_interpreters.storage.postgres import Postgres
-from effactor_interpreters.storage.store import StoredReply
+from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.store import Store, StoredReply
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.database import Database
 
 
-async def deposit(store: Store) -> None:
-    version = (await store.load("ada", "")).version
-    await store.save("ada", version, "", StoredReply(str(version), 0.0, "", ""))
+async def deposit(database: Database) -> None:
+    store = Store(database)
+    loaded = await store.load("ada", "")
+    await store.save("ada", loaded, "", StoredReply(str(loaded.version), 0.0, "", ""))
 
 
-async def own(database: Database) -> None:
-    database.own(print)
+async def own(database: SqliteDatabase) -> None:
+    database.own()
 
 
 def attempt(call: Coroutine[Any, Any, object]) -> None:
@@ -52,14 +54,14 @@ def become_a_daemon(close: Callable[[], object]) -> None:
 
 
 def unused_database(path: str) -> None:
-    database = Database(path)
+    database = SqliteDatabase(path)
     become_a_daemon(database.disconnect)
     attempt(deposit(database))
     os._exit(0)  # a crash
 
 
 def used_database(path: str) -> None:
-    database = Database(path)
+    database = SqliteDatabase(path)
     attempt(own(database))
     attempt(deposit(database))
     become_a_daemon(database.disconnect)
@@ -71,9 +73,9 @@ def used_database(path: str) -> None:
 
 def second_database(path: str) -> None:
     async def open_anew() -> None:
-        Database(path)
+        SqliteDatabase(path)
 
-    database = Database(path)
+    database = SqliteDatabase(path)
     attempt(deposit(database))
     become_a_daemon(database.disconnect)
     attempt(open_anew())
@@ -81,7 +83,7 @@ def second_database(path: str) -> None:
 
 def child_that_exits_late(path: str) -> None:
     """Another process writes and crashes, before a child with an outdated connection exits."""
-    database = Database(path)
+    database = SqliteDatabase(path)
     attempt(deposit(database))
     become_a_daemon(database.disconnect)
     subprocess.run([sys.executable, __file__, "crashing_writer", path], check=True)
@@ -91,22 +93,22 @@ def child_that_exits_late(path: str) -> None:
 
 
 def crashing_writer(path: str) -> None:
-    database = Database(path)
+    database = SqliteDatabase(path)
     attempt(deposit(database))
     os._exit(0)
 
 
 def crashing_owner(path: str) -> None:
     """The child outlives an owner that crashes, and another process becomes the owner."""
-    database = Database(path)
-    database.own(print)
+    database = SqliteDatabase(path)
+    database.own()
     become_a_daemon(lambda: os._exit(0))
     subprocess.run([sys.executable, __file__, "next_owner", path], check=True)
 
 
 def next_owner(path: str) -> None:
-    database = Database(path)
-    print("owns" if database.own(print) else "waits", flush=True)
+    database = SqliteDatabase(path)
+    print("owns" if database.own() else "waits", flush=True)
     database.disown()
 
 
@@ -128,16 +130,15 @@ def used_registry_store(path: str) -> None:
 
 def used_postgres(url: str) -> None:
     async def backend() -> int:
-        row = await store._fetch_row("SELECT pg_backend_pid()")  # pyright: ignore[reportPrivateUsage]
-        assert row is not None
-        return int(row[0])
+        [[pid]] = await store.read(lambda: execute("SELECT pg_backend_pid()"))
+        return int(pid)
 
     async def in_the_child() -> None:
         await deposit(store)
         print("shared" if await backend() == backend_of_parent else "own", flush=True)
         await store.close()
 
-    store = Postgres("test", url)
+    store = PostgresDatabase("test", url)
     loop = asyncio.new_event_loop()
     backend_of_parent = loop.run_until_complete(backend())
     if not os.fork():

@@ -12,14 +12,13 @@ from uuid import uuid4
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor.interpreters import Durable, simulate
-from effactor_interpreters.durable.sql_engine import SqlEngine
+from effactor_interpreters.durable.sql.engine import SqlEngine
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
 
     from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.journal import Journal
 
 P = ParamSpec("P")
 
@@ -119,15 +118,15 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
         return SUSPENDED
 
 
-def journal_of(durable: Durable) -> Journal:
+def engine_of(durable: Durable) -> SqlEngine:
     engine = durable._engine  # pyright: ignore[reportPrivateUsage]
     assert isinstance(engine, SqlEngine)
-    return engine.journal
+    return engine
 
 
 async def events_of(durable: Durable, run: str = "r") -> list[JournalEvent]:
     """Read the journal of a run on SQLite."""
-    return (await journal_of(durable).events(run)).events
+    return (await engine_of(durable).events(run)).events
 
 
 async def until(is_true: Callable[[], Any]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Any, assert_type
+from typing import Any, Literal, assert_type
 from uuid import UUID
 
 from returns.future import future, future_safe
@@ -20,6 +20,7 @@ from effactor import (
     free_log,
     free_now,
     free_random,
+    free_signal,
     free_sleep,
     free_stop,
     free_uuid,
@@ -43,6 +44,12 @@ assert_type(free_call(price, "tea", quantity=2, gift=True), Program[float])
 assert_type(free_call(fetch, "http://x"), Program[bytes])
 assert_type(free_call(fetch, url="http://x"), Program[bytes])
 assert_type(free_call(lambda: 1), Program[int])
+
+assert_type(free_signal("paid"), Program[Any])
+assert_type(free_signal("paid", UUID), Program[UUID])
+assert_type(free_signal("paid", list[int]), Program[list[int]])
+assert_type(free_signal("paid", int | None), Program[int | None])
+assert_type(free_signal("paid", Literal["yes", "no"]), Program[Literal["yes", "no"]])
 assert_type(free_call(dict[str, int]), Program[dict[str, int]])
 assert_type(free_call(fetch, "http://x").refine(OSError), Program[bytes, OSError])
 free_call(price)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue]

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from typing_extensions import override
 
+from effactor._arguments import Duration
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
@@ -97,7 +98,7 @@ class AgentActors:
         self,
         agents: AgentInstances,
         observer: Observer,
-        idle_seconds: float | None,
+        idle_seconds: Duration | None,
         middlewares: Sequence[Middleware],
     ) -> None:
         self.held: HeldMessages = HeldMessages()

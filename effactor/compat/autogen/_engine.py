@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_type
+from effactor._arguments import Duration, check_type
 from effactor._lazy import lazy_module
 from effactor._quoting import error_text, quoted
 from effactor.actors._envelope import Middleware, SendOptions
@@ -73,7 +73,7 @@ class LocalAgentEngine:
         *,
         tracer_provider: otel_trace.TracerProvider | None = None,
         ignore_unhandled_exceptions: bool = True,
-        idle_seconds: float | None = None,
+        idle_seconds: Duration | None = None,
         middlewares: Sequence[Middleware] = (),
     ) -> None:
         self._observer = Observer(tracer_provider, ignores_errors=ignore_unhandled_exceptions)

@@ -12,7 +12,7 @@ from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, seconds
+from effactor._arguments import Duration, check_type, seconds, to_seconds
 from effactor.actors._message import Message, Priority
 from effactor.programs._call import free_call
 from effactor.programs._parallel import traverse
@@ -167,7 +167,7 @@ EventHandler = Callable[[AgentMessage], Awaitable[object]]
 
 
 async def respond(
-    handler: EventHandler, message: AgentMessage, timeout: float | None = None
+    handler: EventHandler, message: AgentMessage, timeout: Duration | None = None
 ) -> AgentResponse:
     """Call a handler, and make a response from its result.
 
@@ -181,6 +181,8 @@ async def respond(
     Raises:
         Exception: Other exceptions of the handler.
     """
+    if timeout is not None:
+        timeout = to_seconds(timeout)
     limit = asyncio.timeout(timeout)
     try:
         async with limit:
@@ -197,7 +199,7 @@ async def respond(
 
 
 async def handle_with_timeout(
-    agent: AsyncAgentProtocol, message: AgentMessage, timeout_seconds: float | None = 5.0
+    agent: AsyncAgentProtocol, message: AgentMessage, timeout_seconds: Duration | None = 5.0
 ) -> AgentResponse:
     """Let an agent handle a message within a time limit.
 

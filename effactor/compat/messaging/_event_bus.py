@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from effactor._arguments import check_callable
+from effactor._arguments import Duration, check_callable
 from effactor._quoting import error_text, quoted
 from effactor.compat.messaging._agents import (
     AgentError,
@@ -63,7 +63,7 @@ class EventBus:
                 await asyncio.create_task(_report(name, error), name=name)
 
     async def publish_and_wait(
-        self, event_type: str, message: AgentMessage, timeout: float | None = 30.0
+        self, event_type: str, message: AgentMessage, timeout: Duration | None = 30.0
     ) -> list[AgentResponse]:
         """Deliver a message to all subscribers, and return their responses.
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from typing_extensions import override
 
+from effactor._arguments import Duration
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
@@ -135,7 +136,7 @@ class AsyncOrchestrator:
         finally:
             token.cancel()
 
-    async def shutdown(self, timeout: float = 30.0) -> None:
+    async def shutdown(self, timeout: Duration = 30.0) -> None:
         """Handle the waiting messages, accept no new ones, and shut down the agents.
 
         Args:
@@ -154,7 +155,7 @@ class QueuedOrchestrator(AsyncOrchestrator):
     async def start(self, num_workers: int | None = 3) -> None:
         await super().start(num_workers)
 
-    async def send(self, message: AgentMessage, timeout: float | None = 30.0) -> AgentResponse:
+    async def send(self, message: AgentMessage, timeout: Duration | None = 30.0) -> AgentResponse:
         """Pass a message to the agent that handles its action, within a time limit.
 
         Args:

@@ -167,7 +167,7 @@ class Formats:
         return shape
 
     def _union(self, annotation: Any) -> Shape:
-        members = _members(annotation)
+        members = members_of(annotation)
         if Any in members or object in members:
             return scalars.Undeclared()
         names = Counter(_name(member, with_module=False) for member in members)
@@ -325,14 +325,14 @@ def _class_with_fields(cls: Any) -> type[records.WithFields] | None:
     return records.Dataclass
 
 
-def _members(annotation: Any) -> list[Any]:
+def members_of(annotation: Any) -> list[Any]:
     """List the members of a union, also those of the unions and aliases in it."""
     annotation = unaliased(annotation)
     origin = get_origin(annotation)
-    if origin is Annotated and len(_members(annotation.__origin__)) > 1:
-        return _members(annotation.__origin__)
+    if origin is Annotated and len(members_of(annotation.__origin__)) > 1:
+        return members_of(annotation.__origin__)
     if origin in (typing.Union, UnionType):
-        return [member for argument in get_args(annotation) for member in _members(argument)]
+        return [member for argument in get_args(annotation) for member in members_of(argument)]
     return [annotation]
 
 

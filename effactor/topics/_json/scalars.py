@@ -228,6 +228,7 @@ class Unsupported(Shape):
 
     def __init__(self, annotation: Any, cls: type[Any]) -> None:
         self.cls = cls
+        self.annotation = annotation
         self._reason = needs_functions(annotation)
 
     @override

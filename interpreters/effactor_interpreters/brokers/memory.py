@@ -14,7 +14,7 @@ from typing import Any, Final, Literal, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, count
+from effactor._arguments import check_choice, count, to_seconds
 from effactor.errors import MailboxFull
 from effactor.topics._broker import (
     Batch,
@@ -190,7 +190,7 @@ class MemoryBroker(Broker):
         if (name := str(subscription.group)) not in log.groups:
             log.groups[name] = _MemoryGroup(log, topic, temporary=temporary)
         member = GroupMember(self, topic.name, log.groups[name], name, wake)
-        log.groups[name].rules.join(member, subscription.lease)
+        log.groups[name].rules.join(member, to_seconds(subscription.lease))
         return member
 
     def _keeper(self, topic: Topic[Any]) -> _TopicLog | None:

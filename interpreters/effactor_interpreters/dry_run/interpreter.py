@@ -43,7 +43,8 @@ def dry_run(
     reply type of the message, or for `free_call` the return annotation; with `@safe` and the
     like it is in its container, as in `Success(0)`. Only `free_sleep` advances
     the time, which starts at 2000-01-01. Random numbers are 0.5, UUIDs count from 1, and a lookup
-    always finds its actor. A signal without an answer never comes, so a timeout around it fires.
+    always finds its actor. A signal that has neither an answer nor a type never comes, so a timeout
+    around it fires. The same holds for an answer that does not fit the type.
 
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
     Look("tea"))`; a message, an effect, a function of `free_call`, or the name of a signal; the

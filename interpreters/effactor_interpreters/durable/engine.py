@@ -9,10 +9,13 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
-from effactor.errors import AskFailed, RunStuck
+from effactor.errors import AskFailed, RunStuck, Undecodable
 from effactor.programs._exits import Died
+from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.performer import LOG, error_of
+from effactor_interpreters.durable.plain_json import StoredValue
+from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.values import Values
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 
@@ -29,17 +33,21 @@ State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 @final
 @dataclass(frozen=True, slots=True)
 class RunStatus:
-    """What is known of a durable run.
+    """What is known of a durable run. An endpoint of FastAPI can return it.
 
     Attributes:
         id: The id of the run.
         program: The call that started it, as text.
-        state: "running" also while no process owns the file; "stuck"; or how it has ended:
+        state: "running" also while no process performs runs; "stuck"; or how it has ended:
             "succeeded", "failed" (a failure or a defect) or "cancelled".
         started: The time of its start.
         changed: The time of its last event.
         waits: What it waits for, as texts; at most 20.
         reason: Why it is stuck or has failed; otherwise empty.
+        progress: The value of its latest `free_progress`, or None. If this process lacks a class
+            of that value, it is a text.
+        unread_signals: The names of the signals that it has got and not read; at most 20. A name
+            that stays here is often misspelled.
     """
 
     id: str
@@ -49,6 +57,19 @@ class RunStatus:
     changed: datetime
     waits: tuple[str, ...]
     reason: str
+    progress: StoredValue = None
+    unread_signals: tuple[str, ...] = ()
+
+
+class RunFilter(NamedTuple):
+    """Which runs `Durable.runs` lists. That method explains the fields."""
+
+    state: State | None = None
+    program: str | None = None
+    prefix: str = ""
+    since: datetime | None = None
+    after: RunStatus | None = None
+    limit: int | None = None
 
 
 class RunObserver(Protocol):
@@ -108,8 +129,8 @@ class Engine(Protocol):
         """Where persistent actors are stored if neither `Durable` nor its system has a store."""
         ...
 
-    async def open(self) -> None:
-        """Begin to perform runs."""
+    async def open(self, actors: Store | None) -> None:
+        """Begin to perform runs, whose steps reach the persistent actors of this store."""
 
     async def suspend(self, grace_period: float) -> None:
         """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
@@ -124,8 +145,8 @@ class Engine(Protocol):
         """List the runs that are in memory. Any thread may call it."""
         ...
 
-    async def start(self, run: str, call: ProgramCall) -> StartedRun:
-        """Start a run, unless this id has one."""
+    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
+        """Start a run, unless this id has one. With a *connection*, in the caller's transaction."""
         ...
 
     async def result(self, run: str) -> str:
@@ -135,8 +156,8 @@ class Engine(Protocol):
     async def restart(self, run: str, at: int | None) -> None:
         """Continue a failed run, as `plan_restart` says; raise `ValueError` for any other."""
 
-    async def signal(self, run: str, name: str, body: str) -> bool:
-        """Store a signal; return False if the run has ended."""
+    async def signal(self, run: str, name: str, body: str, key: str | None = None) -> bool:
+        """Store a signal, once for each *key*; return False if the run has ended without it."""
         ...
 
     async def cancel(self, run: str) -> bool:
@@ -151,8 +172,8 @@ class Engine(Protocol):
         """Return the status of a run."""
         ...
 
-    async def statuses(self, state: State | None) -> list[RunStatus]:
-        """Return the status of each run in a state, or of all; the oldest first."""
+    async def statuses(self, selection: RunFilter) -> list[RunStatus]:
+        """Return the status of each selected run, in the order of their start."""
         ...
 
     async def counts(self) -> dict[str, int]:
@@ -195,6 +216,16 @@ def check_open_steps(machine: Machine, performer: Performer) -> None:
             raise RunStuck(machine.run, reason)
 
 
+def decode_progress(body: str | None, values: Values) -> object:
+    """Return the value for `RunStatus.progress`."""
+    if body is None:
+        return None
+    try:
+        return values.loads(body)
+    except Undecodable:
+        return shown(body)
+
+
 def not_open(where: str) -> RuntimeError:
     """Make the error for a call that needs an open `Durable`."""
     return RuntimeError(
@@ -234,6 +265,6 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
 
 def report_unread(run: str, signals: Sequence[str]) -> None:
     """Warn of the signals, by their names, that an ended run has not received."""
-    if signals:
-        texts = [f"signal {quoted(name)}" for name in signals]
+    texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]
+    if texts:
         LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(texts))

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
+from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.values import from_json
 
 EventKind = Literal[
@@ -21,6 +22,12 @@ EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
 SUCCEEDED: Final = "succeeded"
 FAILED: Final = "failed"
 UNANSWERED: Final = "unanswered"  # an ask that has failed, but may have had its effect
+
+# How the names of the reserved signals, and of the steps of a limit, begin; see `run_steps`.
+EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
+PERMIT_SIGNAL: Final = f"{RESERVED_PREFIX}permit\t"
+PERMIT_STEP: Final = "permit: "
+BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticket is gone
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _END_OF_9999: Final = 253_402_300_799
@@ -38,8 +45,9 @@ class JournalEvent(NamedTuple):
             state in which the run has ended.
         what: A text for readers.
         body: The encoded call, value or exit.
-        detail: For a step, `SUCCEEDED`, `FAILED` or `UNANSWERED`; for a timeout, its `TimeoutRank`;
-            for a restart, the new seed; for the end of a failed run, its `FailurePoint`.
+        detail: For a step, `SUCCEEDED`, `FAILED` or `UNANSWERED`; for the exit of a child, one of
+            the first two; for a timeout, its `TimeoutRank`; for a restart, the new seed; for the
+            end of a failed run, its `FailurePoint`.
         reaction: The encoded `Reaction`.
         is_settled: Whether *reaction* is complete. It is not for an event that no program has got
             past yet: the start, an event at which the run got stuck, or one that a restart has
@@ -93,6 +101,9 @@ class Reaction:
             listed at all.
         cancelled: The positions of earlier entries that the program no longer waits for.
         received: For the position of each wait that has got a signal, the number of that event.
+        converted: For the position of such a wait, the encoded value that its type has made of the
+            signal, if that is another one.
+        set_aside: For the number of each signal that did not fit the type of its wait, the reason.
         patches: The names for which `free_patched` has first answered True.
         seeds: For the draws directly before a position, the seed that a restart has given them.
         has_ended: Whether the program has ended.
@@ -103,6 +114,8 @@ class Reaction:
     begun: dict[str, JournalEntry] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     cancelled: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    converted: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
@@ -114,6 +127,8 @@ class Reaction:
             "begun": [_without_empty(entry) for entry in self.begun.values()],
             "cancelled": self.cancelled,
             "received": self.received,
+            "converted": self.converted,
+            "set_aside": self.set_aside,
             "patches": self.patches,
             "seeds": self.seeds,
             "has_ended": self.has_ended,

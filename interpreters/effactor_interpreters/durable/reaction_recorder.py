@@ -185,6 +185,8 @@ class ReactionRecorder:
             if found.received.get(position) != number:
                 given = f"given the signal of event {number} to this wait"
                 yield Difference(position, given, "does not")
+        for signal in sorted(stored.set_aside.keys() - found.set_aside.keys()):
+            yield Difference("", f"set aside the signal of event {signal}", "does not wait for it")
         if not is_settled:
             return
         for position in sorted(set(found.cancelled) - set(stored.cancelled)):

@@ -20,19 +20,25 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._quoting import class_of, quoted
-from effactor.errors import NoInterpreter, Undecodable, Unencodable
+from effactor.errors import NoInterpreter, Unencodable
 from effactor.programs._names import name_of
+from effactor.programs._runs import ReportProgress
 from effactor.programs._sending import Tell
+from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable import positions
 from effactor_interpreters.durable.events import (
+    EXIT_SIGNAL,
     JournalEntry,
     JournalEvent,
     RunWait,
 )
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.run_steps import RUN_STEPS, ReservedSignal
+from effactor_interpreters.durable.signal_values import SignalValues, UnusableSignal
 from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
+from effactor_interpreters.fibers.coordination import SET_ASIDE
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
 
@@ -55,6 +61,7 @@ _INSTEAD: Final = (
     "actor class, free_ask(Class, message); make a stream from a list; or do this inside a "
     "handler or free_call"
 )
+_ALL_STEPS: Final = STEPS | RUN_STEPS
 _LISTED_WAITS: Final = 20
 _SEED_LENGTH_IN_KEY: Final = 8  # characters of the seed in the key of a step
 
@@ -97,6 +104,9 @@ class RequestOwner(Protocol):
     def timed_out(self, error: Timeout, number: int) -> None:
         """Learn of the error of the timeout that has fired at the event of this number."""
 
+    def child_ended(self, signal: JournalEvent, outcome: Any) -> object:
+        """Learn that the program gets the decoded exit of a child; return what it is to get."""
+
 
 @final
 class Requests:
@@ -107,6 +117,7 @@ class Requests:
         first_seed: The seed of the run's start, which is in the keys of its steps.
         restart_seed: That of the latest restart, if any; it is in the keys of new steps instead.
         draw_seed: That of the start, and from each restart's event on, that of the restart.
+        progress: The encoded value of the latest `free_progress`, or None.
     """
 
     def __init__(
@@ -116,6 +127,7 @@ class Requests:
         self.first_seed: str = ""
         self.restart_seed: str = ""
         self.draw_seed: str = ""
+        self.progress: str | None = None
         self._run = run
         self._recorder = recorder
         self._values = values
@@ -124,6 +136,7 @@ class Requests:
         self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
         self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
         self._unread: dict[str, deque[JournalEvent]] = {}  # by the name of the signal
+        self._signal_values = SignalValues(run.run, recorder, values)
         self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
 
@@ -158,11 +171,26 @@ class Requests:
         """Return the signals that the program has not received, the oldest first."""
         return sorted(chain.from_iterable(self._unread.values()))
 
+    def count_unread(self, name: str) -> int:
+        """Count the signals of this name that the program has not received."""
+        return len(self._unread.get(name, ()))
+
+    def unread_names(self) -> list[str]:
+        """List the names of the users' signals that the program has not received; at most 20."""
+        names = (name for name in self._unread if not is_reserved(name))
+        return list(islice(names, _LISTED_WAITS))
+
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
-        entries = (waiting.entry for waiting in self._open.values())
-        waits = (RunWait(entry.position, entry.kind, entry.text) for entry in entries)
+        waits = map(self._described, self._open.values())
         return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
+
+    def _described(self, waiting: _OpenRequest) -> RunWait:
+        entry = waiting.entry
+        text = entry.text
+        if entry.kind == "signal":
+            text += self._signal_values.note_on(waiting.request.operation.name)
+        return RunWait(entry.position, entry.kind, text)
 
     def text_at(self, position: str) -> str:
         """Return the text of what is open, or was cancelled in this reaction."""
@@ -186,7 +214,7 @@ class Requests:
 
     def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
         """Log a change that a replay will not see. The effect has happened, so nothing stops."""
-        arguments = STEPS[class_of(operation)](operation, self._values).arguments
+        arguments = _ALL_STEPS[class_of(operation)](operation, self._values).arguments
         if is_immutable(arguments):
             return
         with suppress(Unencodable):
@@ -204,20 +232,25 @@ class Requests:
         self._deliver(signal.key)
 
     def _deliver(self, name: str) -> None:
-        if name not in self._unread or name not in self._waiters:
-            return
-        signal = self._unread[name][0]
-        try:
-            value = self._values.loads(signal.body)
-        except Undecodable as error:  # in a fiber, it would become a defect of the program
-            self._run.refuse(str(error))
-            return
-        self._unread[name].popleft()
-        if not self._unread[name]:
-            del self._unread[name]
-        position = next(iter(self._waiters[name]))
-        self._recorder.found.received[position] = signal.number
-        self._close_wait(position, name).answer(value)
+        while name in self._unread and name in self._waiters:
+            signal = self._unread[name][0]
+            position = next(iter(self._waiters[name]))
+            wait = self._open[position].request.operation
+            is_quiet = self._run.is_quiet()
+            try:
+                value = self._signal_values.value_for(wait, position, signal, is_quiet=is_quiet)
+            except UnusableSignal as error:  # in a fiber, it would become a defect of the program
+                self._run.refuse(str(error))
+                return
+            self._unread[name].popleft()
+            if not self._unread[name]:
+                del self._unread[name]
+            if value is not SET_ASIDE:
+                self._recorder.found.received[position] = signal.number
+                if name.startswith(EXIT_SIGNAL):
+                    value = self._run.child_ended(signal, value)
+                self._close_wait(position, name).answer(value)
+                return
 
     # ------------------------------------------------------------ what the program begins
 
@@ -226,11 +259,11 @@ class Requests:
         operation = request.operation
         kind = class_of(operation)
         branch = cast("NumberedBranch", request.branch)
-        if kind in STEPS:
+        if kind in _ALL_STEPS:
             self._begin_step(request, branch)
         elif kind is operations.Sleep:
             self._begin_sleep(request, branch)
-        elif kind is operations.Signal:
+        elif kind is operations.Signal or kind is ReservedSignal:
             self._begin_wait(request, branch)
         elif kind is operations.Patched:
             request.answer(self._recorder.patched(operation.name))
@@ -245,6 +278,8 @@ class Requests:
             if not self._run.is_quiet():
                 log_line(operation, self._run)
             request.answer()
+        elif kind is ReportProgress:
+            self._note_progress(request)
         elif kind is sources.Open and issubclass(class_of(operation.source.origin), Reversible):
             # Not a set, whose order differs between processes, nor an iterator, which may do I/O.
             request.answer(sources.KnownItems(operation.source.origin))
@@ -252,6 +287,14 @@ class Requests:
             request.answer(operation.function())
         else:
             request.die(NoInterpreter(request.describe(), "a durable run", _INSTEAD))
+
+    def _note_progress(self, request: Request) -> None:
+        try:
+            self.progress = self._values.dumps(request.operation.value)
+        except Unencodable as error:
+            request.die(Unencodable(request.describe(), error.reason))
+        else:
+            request.answer()
 
     def _draw(self, branch: NumberedBranch, mark: str) -> int:
         seed = self._recorder.stored.seeds.get(branch.next_position, self.draw_seed)
@@ -267,7 +310,7 @@ class Requests:
 
     def _begin_step(self, request: Request, branch: NumberedBranch) -> None:
         operation = request.operation
-        identity = STEPS[class_of(operation)](operation, self._values)
+        identity = _ALL_STEPS[class_of(operation)](operation, self._values)
         try:
             digest = self._values.strict_digest(identity.arguments)
         except Unencodable as error:

@@ -12,7 +12,10 @@ Invariants:
   out or was lost.
 * Without `at`, no step that has succeeded is performed again. The outcome of a sibling that was in
   flight at the failure is delivered again, as later signals are. If a step has begun after the
-  failure, the restart is refused: after a refund, the run would ship an unpaid order.
+  failure, the restart is refused: after a refund, the run would ship an unpaid order. The
+  steps of a limit do not count, as they undo nothing.
+* Nothing waits for what is gone. A child whose exit is cut off begins anew, unless it has
+  succeeded, and so does a ticket that had no permit at the cut.
 """
 
 from __future__ import annotations
@@ -24,6 +27,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 from effactor._quoting import quoted
 from effactor.errors import Failed, HandlerFailed
 from effactor_interpreters.durable.events import (
+    BEGIN_ANEW,
+    EXIT_SIGNAL,
+    PERMIT_SIGNAL,
+    PERMIT_STEP,
     SUCCEEDED,
     UNANSWERED,
     FailurePoint,
@@ -184,18 +191,24 @@ def plan_restart(
     begun_at = {position: n for n, reaction in enumerate(kept) for position in reaction.begun}
     for event in events[cut:]:
         is_outcome = event.kind == "step" and event.key in begun_at
-        has_succeeded = is_outcome and event.detail == SUCCEEDED
-        if event.kind == "signal" or (has_succeeded and at is None):
-            repeated = event._replace(
-                number=cut + len(added), at=now, reaction="{}", is_settled=False
-            )
-            added.append(repeated)
+        # The ticket of such a step was returned when the run failed, so its outcome is void.
+        is_of_limit = is_outcome and _is_of_limit(kept[begun_at[event.key]].begun[event.key])
+        has_succeeded = is_outcome and event.detail == SUCCEEDED and not is_of_limit
+        if event.kind == "signal":
+            added += _delivered_again(event)
+        elif has_succeeded and at is None:
+            added.append(event)
         elif is_outcome and event.detail != UNANSWERED:
             number = begun_at[event.key]
             reopened.add(number)
             del kept[number].begun[event.key]
             if has_succeeded:
                 kept[number].seeds[event.key] = seed
+    added += _signals_for_lost_tickets(kept, now)
+    added = [
+        event._replace(number=number, at=now, reaction="{}", is_settled=False)
+        for number, event in enumerate(added, cut)
+    ]
     replacements = [
         events[number]._replace(reaction=kept[number].dumps(), is_settled=False)
         for number in sorted(reopened)
@@ -205,7 +218,37 @@ def plan_restart(
 
 def _steps_in(reactions: Sequence[Reaction]) -> list[JournalEntry]:
     entries = (entry for reaction in reactions for entry in reaction.begun.values())
-    return [entry for entry in entries if entry.kind == "step"]
+    return [entry for entry in entries if entry.kind == "step" and not _is_of_limit(entry)]
+
+
+def _is_of_limit(step: JournalEntry) -> bool:
+    return step.name.startswith(PERMIT_STEP)
+
+
+def _delivered_again(signal: JournalEvent) -> list[JournalEvent]:
+    """Return what takes the place of a signal that is cut off."""
+    if signal.key.startswith(PERMIT_SIGNAL):
+        return []
+    if signal.key.startswith(EXIT_SIGNAL) and signal.detail != SUCCEEDED:
+        return [signal._replace(body=BEGIN_ANEW, detail="")]
+    return [signal]
+
+
+def _signals_for_lost_tickets(kept: Sequence[Reaction], now: float) -> list[JournalEvent]:
+    """Make a signal for each wait for a permit that is open at the cut."""
+    waits: dict[str, JournalEntry] = {}
+    for reaction in kept:
+        waits |= {
+            position: entry
+            for position, entry in reaction.begun.items()
+            if entry.name.startswith(f"signal {PERMIT_SIGNAL}")
+        }
+        for position in (*reaction.cancelled, *reaction.received):
+            waits.pop(position, None)
+    return [
+        JournalEvent(0, now, "signal", wait.name.removeprefix("signal "), wait.text, BEGIN_ANEW)
+        for wait in waits.values()
+    ]
 
 
 def _listed(steps: list[JournalEntry]) -> str:

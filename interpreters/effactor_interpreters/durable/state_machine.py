@@ -32,14 +32,18 @@ from typing_extensions import override
 
 from effactor import programs as operations
 from effactor._quoting import error_text, quoted
-from effactor.errors import AskLost, AskTimeout, RunStuck, Undecodable, Unencodable
+from effactor.errors import AskLost, AskTimeout, RunCancelled, RunStuck, Undecodable, Unencodable
 from effactor.programs._call import current_key
-from effactor.programs._exits import Interrupted, Succeeded
+from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
+from effactor.programs._runs import ReportProgress
+from effactor.programs._signals import is_reserved
 from effactor.programs._structure import is_program, on_build
 from effactor_interpreters.durable.discarded_programs import DiscardWatcher
 from effactor_interpreters.durable.events import (
+    BEGIN_ANEW,
+    EXIT_SIGNAL,
     FAILED,
     SUCCEEDED,
     UNANSWERED,
@@ -53,9 +57,11 @@ from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
 from effactor_interpreters.durable.requests import Requests, derived
 from effactor_interpreters.durable.restarts import FailureOrigins
+from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
+from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.stepping import Stepping
+from effactor_interpreters.fibers.stepping import Stepping, requesting_table
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -74,6 +80,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.stepping import Request
 
 DAMAGED: Final = "its journal is damaged; restore the file, or cancel the run by force"
+_TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
 _SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
 _SLICE_EVENTS: Final = 150
@@ -215,7 +222,7 @@ class Machine:
 
     def signal(self, name: str, body: str, at: float, *, is_foreign: bool = False) -> None:
         """Feed a signal. That of a foreign sender is set aside if it cannot be decoded."""
-        what = f"signal {quoted(name)}"
+        what = signal_text(name)
         reason = self._why_undecodable(body) if is_foreign else ""
         if reason:
             LOG.error("the run %s has set aside the %s: %s", quoted(self.run), what, reason)
@@ -269,11 +276,19 @@ class Machine:
         return self._requests.operations()
 
     def unread(self) -> list[JournalEvent]:
-        """Return the signals that the program has not received, and then its cancellation."""
-        signals = self._requests.unread_signals()
+        """Return the users' signals that the program has not received, then its cancellation."""
+        signals = [each for each in self._requests.unread_signals() if not is_reserved(each.key)]
         if self._cancellation is None:
             return signals
         return [*signals, self._cancellation]
+
+    def count_unread(self, name: str) -> int:
+        """Count the signals of this name that the program has not received."""
+        return self._requests.count_unread(name)
+
+    def unread_names(self) -> list[str]:
+        """List the names of the users' signals that the program has not received; at most 20."""
+        return self._requests.unread_names()
 
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
@@ -288,6 +303,11 @@ class Machine:
     def has_new_steps(self) -> bool:
         """Whether there are steps to take."""
         return self._requests.has_new_steps
+
+    @property
+    def progress(self) -> str | None:
+        """The encoded value of the latest `free_progress` since the start or `Again`, or None."""
+        return self._requests.progress
 
     @property
     def next_number(self) -> int:
@@ -424,7 +444,7 @@ class Machine:
                 rank = TimeoutRank(*json.loads(event.detail))
                 self._take_timer(self.timers.find_timeout(event.key, rank))
             case "signal":
-                self._requests.add_signal(event)
+                self._take_signal(event)
             case "cancel":
                 self._cancellation = event
                 if self._stepping is not None and self.outcome is None:
@@ -451,7 +471,7 @@ class Machine:
             new_fiber = partial(carrier.fiber, values=values, is_replayed=self.is_quiet)
         contents = _RunContents(self.run, self._programs, self.refuse)
         branch = NumberedBranch(self._requests)
-        self._stepping = Stepping(start.program, self._admit, contents, new_fiber, branch)
+        self._stepping = Stepping(start.program, self._admit, contents, new_fiber, branch, _TABLE)
 
     def _take_outcome(self, event: JournalEvent) -> None:
         live_error = self._live_error
@@ -468,6 +488,13 @@ class Machine:
         if not event.is_settled:
             self.event = event._replace(detail=detail)
         self._requests.settle(event.key, outcome)
+
+    def _take_signal(self, event: JournalEvent) -> None:
+        is_exit = event.key.startswith(EXIT_SIGNAL) and event.body != BEGIN_ANEW
+        if is_exit and not event.is_settled:  # a restart needs this, and decodes nothing
+            has_succeeded = isinstance(self.values.loads_exit(event.body), Succeeded)
+            self.event = event._replace(detail=SUCCEEDED if has_succeeded else FAILED)
+        self._requests.add_signal(event)
 
     def _take_timer(self, timer: RunTimer | None) -> None:
         if timer is None or self._stepping is None:
@@ -508,6 +535,14 @@ class Machine:
     def timed_out(self, error: Timeout, number: int) -> None:
         """Learn of the error of the timeout that has fired at the event of this number."""
         self._origins.timed_out(error, number)
+
+    def child_ended(self, signal: JournalEvent, outcome: Exit[Any, Any] | None) -> object:
+        """Note where a child's error has come from. One that was cancelled has a defect."""
+        if isinstance(outcome, Interrupted):
+            outcome = Died(RunCancelled(signal.key.removeprefix(EXIT_SIGNAL)))
+        if outcome is not None and not isinstance(outcome, Succeeded):
+            self._origins.step_failed(error_of(outcome), signal.number)
+        return outcome
 
     def _built(self, node: object) -> None:
         """Learn of a new node of the program; its `__init__` calls this."""

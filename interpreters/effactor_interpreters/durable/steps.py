@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from functools import lru_cache, partial
 from types import FunctionType, NoneType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from effactor._quoting import class_of, quoted
 from effactor.programs._call import Call
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.programs._operation import Operation
+    from effactor.programs._program import Block
     from effactor_interpreters.storage.values import Values
 
 _ARGUMENTS_WIDTH: Final = 2000  # characters that the arguments of a step have for readers
@@ -120,6 +121,12 @@ def _identify_invocation(verb: str, invocation: _Invocation, values: Values) -> 
 
 def _identify_call(call: Call[Any], values: Values) -> Identity:
     return _identify_invocation("call", _unwrapped(call.function, call.args, call.kwargs), values)
+
+
+def identify_program(verb: str, call: Block[Any, Any, Any], values: Values) -> Identity:
+    """Identify the call of a function with `@program`."""
+    function = cast("Any", call.function).function  # the generator function
+    return _identify_invocation(verb, _Invocation(function, call.args, call.kwargs), values)
 
 
 def _message_and_id(send: Ask[Any, Any] | Tell | AskEphemeral[Any, Any]) -> object:

@@ -22,7 +22,10 @@ from effactor.coordination._semaphore import (
     counted,
 )
 from effactor.programs._exits import FailedWith
-from effactor_interpreters.fibers.outcomes import OperationFailed
+from effactor.programs._signals import fitted
+from effactor_interpreters.fibers.exception_notes import LOG
+from effactor_interpreters.fibers.limits import Limits
+from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
 
 if TYPE_CHECKING:
     from collections import OrderedDict
@@ -34,6 +37,9 @@ if TYPE_CHECKING:
     from effactor.coordination._semaphore import SemaphoreRules
     from effactor.programs._signals import Signal
     from effactor_interpreters.fibers.fiber import Fiber
+
+SET_ASIDE: Final = Marker("SET_ASIDE")
+"""Stands for the value of a signal that does not fit the type of its wait."""
 
 
 class Signals(Queue[Any]):  # type: ignore[misc]  # pyright: ignore[reportGeneralTypeIssues]
@@ -49,11 +55,12 @@ class Contents:
     nothing refers to the handle any more.
     """
 
-    __slots__ = ("_rules", "_signals")
+    __slots__ = ("_rules", "_signals", "limits")
 
     def __init__(self) -> None:
         self._rules: WeakKeyDictionary[CoordinationHandle, Any] = WeakKeyDictionary()
         self._signals: dict[str, Signals] = {}
+        self.limits: Final = Limits()
 
     def __len__(self) -> int:
         """Count the handles that are known."""
@@ -182,7 +189,7 @@ def queue_put(operation: QueuePut, fiber: Fiber) -> Any:
     return None
 
 
-def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") -> Any:
+def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
     """Take the next item, once there is one."""
     rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(operation.queue)
     if not rules.items:
@@ -191,7 +198,7 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") 
             fiber.resume(entry.item, partial(_undo, rules, rules.give_back, entry))
 
         def describe() -> str:
-            return f"{what} {operation.queue.describe()}"
+            return f"an item of {operation.queue.describe()}"
 
         return WaitInLine(fiber, operation, rules, describe, serve).begin(rules.getters)
     item = rules.take().item
@@ -202,7 +209,35 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber, what: str = "an item of") 
 def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     """Take the next signal. It is not in `COORDINATION`, because `step` leaves it to its caller."""
     queue = fiber.owner.coordination.signals(operation.name)
-    return queue_get(QueueGet(queue), fiber, what="the")
+    rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(queue)
+    while rules.items:
+        value = value_of_signal(operation, rules.take().item)
+        if value is not SET_ASIDE:
+            return value
+
+    def serve(entry: QueueEntry) -> None:
+        value = value_of_signal(operation, entry.item)
+        if value is SET_ASIDE:  # the wait keeps its turn
+            rules.getters[wait] = None
+            rules.getters.move_to_end(wait, last=False)
+        else:
+            fiber.resume(value, partial(_undo, rules, rules.give_back, entry))
+
+    def describe() -> str:
+        return f"the {queue.describe()}"
+
+    wait = WaitInLine(fiber, QueueGet(queue), rules, describe, serve)
+    return wait.begin(rules.getters)
+
+
+def value_of_signal(wait: Signal[Any], sent: object) -> object:
+    """Return what a wait receives; or log that the value does not fit, and return `SET_ASIDE`."""
+    try:
+        return fitted(wait, sent)
+    except ValueError as error:
+        reason = str(error)
+    LOG.error("a program has set aside the %s: %s", wait.describe(), reason)
+    return SET_ASIDE
 
 
 def queue_done(operation: QueueDone, fiber: Fiber) -> None:

@@ -30,6 +30,7 @@ from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.exception_notes import note_path
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import FORKS
+from effactor_interpreters.fibers.in_place import IN_PLACE
 from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
@@ -38,6 +39,7 @@ ENGINE: dict[type[Any], Callable[[Any, Fiber], Any]] = {
     **TIMEOUTS,
     **FORKS,
     **COORDINATION,
+    **IN_PLACE,
     Perform: perform_effect,
 }
 """The functions of the nodes that every interpreter's table has."""

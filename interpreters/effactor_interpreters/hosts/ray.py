@@ -20,7 +20,7 @@ from typing import Any, final
 
 from typing_extensions import override
 
-from effactor._arguments import imported, number
+from effactor._arguments import Duration, imported, in_seconds
 from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
 
 
@@ -124,9 +124,9 @@ class RayHosts(Hosts):
             host, or repeat or limit its calls.
     """
 
-    def __init__(self, size: int, *, start_timeout: float = 60, **ray_options: object) -> None:
+    def __init__(self, size: int, *, start_timeout: Duration = 60, **ray_options: object) -> None:
         super().__init__(size)
-        self._timeout = number("RayHosts", "start_timeout", start_timeout, above=True)
+        self._timeout = in_seconds("RayHosts", "start_timeout", start_timeout, above=True)
         for name, value in ray_options.items():
             if name in {"name", "lifetime"} or name.startswith("max_"):
                 raise ValueError(

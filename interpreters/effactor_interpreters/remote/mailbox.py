@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, count
+from effactor._arguments import Duration, check_choice, count, to_seconds
 from effactor._quoting import quoted
 from effactor.actors._envelope import MessageKind, SendOptions
 from effactor.actors._mailbox_order import Full, Inbox, Overflow, Queued
@@ -264,7 +264,7 @@ class MailboxConsumer(GroupConsumer):
 
     async def _keep_lease(self, ended: Future[None], batch: Batch, number: int) -> None:
         """Renew the lease until the message has ended, or the lease is lost."""
-        pause = self._subscription.lease / 4
+        pause = to_seconds(self._subscription.lease) / 4
         # Earlier messages of the batch take up room until they are acknowledged, so that is soon.
         await asyncio.wait([ended], timeout=ACKNOWLEDGE_INTERVAL if number else pause)
         while not ended.done() and self._member.acknowledge(batch, number):
@@ -514,7 +514,7 @@ class RedisMailbox(Mailbox):
         overflow: Overflow = "block",
         max_attempts: int = MAX_ATTEMPTS,
         pause: Schedule[Any] = PAUSE,
-        lease: float = 60.0,
+        lease: Duration = 60.0,
         codec: Codec | None = None,
     ) -> None:
         """Check the arguments."""

@@ -1,10 +1,11 @@
-"""What outlives a process: values as tagged JSON, and their stores in SQLite and Postgres.
+"""What outlives a process: values as tagged JSON, and the databases that store them.
 
-Persistent actors (in the runtime) and durable programs both use it. All but `store` is imported
-only when a system has a store.
+Persistent actors (in the runtime) and durable programs both use it.
 
 * `values` encodes and decodes what is stored.
-* `store` is the interface for persistent actors. `database` (SQLite) and `postgres` implement it.
-* The `.sql` files have the schemas: of the journal of durable runs, and of persistent actors.
+* `transactions` is how SQL is written once for all databases; `schema.sql` has the tables.
+* `database` is the interface that runs transactions. `sqlite` and `postgres` implement it.
+* `store` has the SQL of persistent actors. That of durable runs is in durable/sql.
+* `urls` tells the address of a server from a path.
 * `sqlite_files` opens SQLite files, and `forks` keeps a child from its parent's connections.
 """

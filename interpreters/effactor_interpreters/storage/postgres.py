@@ -1,234 +1,347 @@
-"""The states and replies of persistent actors in Postgres, for any number of workers.
+"""`PostgresDatabase`: transactions on a server, for any number of processes.
 
 Invariants:
 
-* Each transaction is one statement. So a worker that is paused or killed holds no lock on a row,
-  and nothing lives in a session, which a pooler may change between two transactions.
-* Each statement may be repeated. If the answer to a commit is lost, the second `save` loses against
-  the first; the actor begins again, and finds its own reply.
-* A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and `close` not at all.
-* A forked child makes its own connections, and leaves those of its parent alone.
+* A process that is paused inside of a transaction loses its locks after `idle_timeout`.
+* A transaction is repeated only if it has stored nothing, or if its caller allows that.
+* A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and `close` hardly at all.
 * Only asyncpg gets the URL. Texts have its host and database, which a strict pattern has found: a
   URL in which a part of the password could pass for one of these is refused without being shown.
-
-Rejected: the pool of asyncpg. It belongs to one event loop and one process, and cannot be used
-after `close`. Before it takes a connection back, it waits for the server to confirm a cancellation,
-which a frozen server never does.
 """
 
 from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import suppress
-from hashlib import sha256
-from typing import TYPE_CHECKING, Final, Protocol
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
 from effactor._arguments import imported
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage.forks import never_finalize, watch_forks
-from effactor_interpreters.storage.store import PRUNED_AT_ONCE, read_schema, stored_actor
+from effactor_interpreters.storage.database import (
+    FORMAT,
+    POLL_INTERVAL,
+    CommitUnknown,
+    Hints,
+    check_format,
+    schema,
+)
+from effactor_interpreters.storage.postgres_hints import NotifyHints
+from effactor_interpreters.storage.postgres_pool import ConnectionPool
+from effactor_interpreters.storage.transactions import execute, for_postgres, lock
 
 if TYPE_CHECKING:
-    from effactor_interpreters.storage.store import Row, StoredActor, StoredReply
+    from collections.abc import Callable, Sequence
+
+    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+    from effactor_interpreters.storage.transactions import Row, Statement, Transaction
+
+A = TypeVar("A")
 
 STATEMENT_TIMEOUT: Final = 10.0
-"""Seconds for one statement, with all its attempts."""
+"""Seconds for one statement, and for the attempts to begin a transaction."""
 _RETRY_PAUSE: Final = 0.1  # seconds
 _MAX_CONNECTIONS: Final = 10
-_LONGEST_KEY: Final = 1300  # bytes; an index takes about 2,700 for name and id together
+_URGENT_CONNECTIONS: Final = 2  # one listens for hints, and one renews the lease
+_PREPARED_STATEMENTS: Final = 200  # for each connection
 _URL: Final = re.compile(
     r"postgres(?:ql)?://(?:[^][@/?#\x80-\U0010ffff]*@)?"  # user and password
     r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+(?![^,/?]))*(?:/[\w.%-]*)?)"  # hosts and database
     r"(?:\?(?:[\w.]+=[^@#&=]*(?:&|\Z))*)?"  # options
 )
+_OUR_OPTION: Final = "prepared_statements"
 
-_SCHEMA: Final = read_schema("postgres_actors_schema.sql")
-_LOAD: Final = """
-SELECT version, state, at, message, body
-FROM effactor_actors AS actors
-LEFT JOIN effactor_replies AS replies ON replies.name = actors.name AND replies.id = $2
-WHERE actors.name = $1
-"""
-_SAVE: Final = """
-WITH won AS (
-    INSERT INTO effactor_actors AS actors (name, version, state) VALUES ($1, $2::int8 + 1, $3)
-    ON CONFLICT (name) DO UPDATE SET version = $2 + 1, state = $3 WHERE actors.version = $2
-    RETURNING 1
-)
-INSERT INTO effactor_replies (name, id, at, message, body) SELECT $1, $4, $5, $6, $7 FROM won
-RETURNING 1
-"""
-_PRUNE: Final = """
-DELETE FROM effactor_replies
-WHERE ctid = ANY (ARRAY(SELECT ctid FROM effactor_replies WHERE at <= $1 LIMIT $2))
-RETURNING 1
+# A file has its format in its header. The identity tells whether two connections use these tables.
+_FORMAT_TABLE: Final = "CREATE TABLE effactor_format (format bigint, identity text)"
+_SET_FORMAT: Final = "INSERT INTO effactor_format VALUES ($1, gen_random_uuid())"
+# It reads the catalog itself: `to_regclass` may answer from a cache that is older than a lock.
+_HAS_TABLES: Final = """
+    SELECT 1 FROM pg_tables
+    WHERE tablename = 'effactor_format' AND schemaname = ANY(current_schemas(false))
 """
 
 _NO_SQLSTATE: Final = ""  # the error is of the network, not of the server
+_POOLER_ADVICE: Final = f"; behind a pooler, add {_OUR_OPTION}=off to the options in the URL"
 _ADVICE: Final = {
     _NO_SQLSTATE: "; check the server, and the host, port and options in the URL",
+    "25006": "; name the primary in the URL, or all hosts and target_session_attrs=read-write",
+    "26000": _POOLER_ADVICE,
     "28P01": "; check the user and the password in the URL",
     "3D000": "; create it, or name another in the URL",
     "42501": "; grant the user CREATE on the schema, or all rights on the tables effactor_*",
+    "42P05": _POOLER_ADVICE,
+    "53100": "; free some space on the disk of the server",
 }
-# The first two characters of a SQLSTATE: connection, conflict, resources, shutdown.
-_TRANSIENT_CLASSES: Final = frozenset({_NO_SQLSTATE, "08", "40", "53", "57"})
+# The beginnings of SQLSTATEs. With these the connection has ended: network, shutdown, idle timeout.
+_CONNECTION_ENDED: Final = ("08", "57P", "25P03")
+_PASSING: Final = ("40", "53", "57")  # a conflict or a deadlock, resources, a cancellation
 
 
-def name_of(where: str, url: str) -> str:
+def name_of(where: str, url: str, argument: str = "store") -> str:
     """Return a URL without user, password and options, or refuse it."""
     match = _URL.fullmatch(url)
     if match is None:
         raise ValueError(
-            f"{where}: store must be the path of a file, or a URL such as "
+            f"{where}: {argument} must be the path of a file, or a URL such as "
             '"postgresql://user:password@host:5432/database"; write special characters in its '
             "parts as urllib.parse.quote does"
         )
     return f"postgresql://{match[1]}"
 
 
-def _key(text: str) -> str:
-    """Replace a name or an id that Postgres refuses: with a NUL, or too long for an index."""
-    data = text.encode(errors="surrogatepass")
-    if text.isprintable() and len(data) <= _LONGEST_KEY:
-        return text
-    # A tab is not printable, so the replacement cannot equal a key that was left unchanged.
-    return f"{text[:100]!a}\t{sha256(data).hexdigest()}"
+class _Settings(NamedTuple):
+    """A URL for asyncpg, and the option in it that is ours."""
+
+    url: str
+    prepares: bool
 
 
-class _AsyncpgConnection(Protocol):
-    """What this module uses of asyncpg, which has no type hints."""
-
-    async def execute(self, query: str, /) -> object: ...
-    async def fetchrow(self, query: str, /, *arguments: object) -> Row | None: ...
-    def terminate(self) -> None: ...
-
-
-class _ConnectionPool:
-    """Runs statements on a few connections. It never waits for the server to end one."""
-
-    def __init__(self, where: str, url: str) -> None:
-        self._asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
-        self._url = url
-        self._permits = asyncio.Semaphore(_MAX_CONNECTIONS)
-        self._open: set[_AsyncpgConnection] = set()
-        self._idle: list[_AsyncpgConnection] = []
-        self._is_closed = False
-        watch_forks(self)
-
-    async def fetch_row(self, query: str, arguments: tuple[object, ...]) -> Row | None:
-        """Run a statement once, and return its first row or None."""
-        async with self._permits:
-            connection = self._idle.pop() if self._idle else await self._connect()
-            try:
-                row = await connection.fetchrow(query, *arguments)
-            except BaseException:
-                self._terminate(connection)
-                self._terminate_idle()  # what has ended one connection has usually ended all
-                raise
-            self._idle.append(connection)
-            if self._is_closed:
-                self._terminate_idle()
-            return row
-
-    def close(self) -> None:
-        """End the idle connections. Later statements keep none open."""
-        self._is_closed = True
-        self._terminate_idle()
-
-    def after_fork(self) -> None:
-        """Leave the connections to the parent."""
-        for connection in self._open:
-            never_finalize(connection)
-        self._open.clear()
-        self._idle.clear()
-        self._permits = asyncio.Semaphore(_MAX_CONNECTIONS)
-
-    async def _connect(self) -> _AsyncpgConnection:
-        # Without the cache, statements have no names: behind a pooler they would be lost.
-        connection: _AsyncpgConnection = await self._asyncpg.connect(
-            self._url, statement_cache_size=0
-        )
-        self._open.add(connection)
-        try:
-            await connection.execute(_SCHEMA)
-        except BaseException:
-            self._terminate(connection)
-            raise
-        return connection
-
-    def _terminate(self, connection: _AsyncpgConnection) -> None:
-        if connection in self._open:  # not if it is the parent's
-            self._open.remove(connection)
-            connection.terminate()
-
-    def _terminate_idle(self) -> None:
-        while self._idle:
-            self._terminate(self._idle.pop())
+def _settings_of(where: str, url: str) -> _Settings:
+    address, _, query = url.partition("?")
+    options: list[str] = []
+    prepares = True
+    for option in filter(None, query.split("&")):
+        name, _, value = option.partition("=")
+        if name != _OUR_OPTION:
+            options.append(option)
+        elif value in {"on", "off"}:
+            prepares = value == "on"
+        else:
+            raise ValueError(f"{where}: {_OUR_OPTION} in the URL must be on or off")
+    return _Settings(f"{address}?{'&'.join(options)}".removesuffix("?"), prepares)
 
 
-class Postgres:
-    """A `Store` in a database of Postgres."""
+class _DriverError(Exception):
+    """What asyncpg has raised, without its frames, which have the password.
 
-    def __init__(self, where: str, url: str) -> None:
-        self.path: str = name_of(where, url)
-        self._pool = _ConnectionPool(where, url)
-        self._has_answered = False
+    Attributes:
+        reason: One line, with the way out.
+        may_be_committed: Whether the server may have got the commit.
+    """
+
+    def __init__(self, error: Exception, *, is_commit: bool = False) -> None:
+        super().__init__()
+        sqlstate: str = getattr(error, "sqlstate", None) or _NO_SQLSTATE
+        is_bad_value = isinstance(error, UnicodeError)
+        is_of_network = sqlstate == _NO_SQLSTATE and not is_bad_value
+        has_ended = is_of_network or sqlstate.startswith(_CONNECTION_ENDED)
+        self.is_passing: bool = has_ended or sqlstate.startswith(_PASSING)
+        self.spoils_others: bool = has_ended or sqlstate == "25006"  # as after a failover
+        self.may_be_committed: bool = is_commit and has_ended
+        if isinstance(error, TimeoutError):
+            self.reason: str = (
+                f"no answer in {STATEMENT_TIMEOUT:g} seconds; check the server and the network"
+            )
+        else:
+            text = str(error) or repr(error)
+            self.reason = text.splitlines()[0] + _ADVICE.get(sqlstate, "")
+
+
+@final
+class PostgresDatabase:
+    """A `Database` on a server.
+
+    Attributes:
+        idle_timeout: Seconds for which the server lets a transaction wait for its next statement.
+    """
+
+    poll_interval: float = POLL_INTERVAL
+
+    def __init__(self, where: str, url: str, argument: str = "store") -> None:
+        self.path: str = name_of(where, url, argument)
+        self.idle_timeout: float = 5.0
+        asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
+        settings = _settings_of(where, url)
+        cache_size = _PREPARED_STATEMENTS if settings.prepares else 0
+        create_pool = partial(asyncpg.create_pool, settings.url, statement_cache_size=cache_size)
+        self._pool = ConnectionPool(create_pool, _MAX_CONNECTIONS)
+        self._urgent_pool = ConnectionPool(create_pool, _URGENT_CONNECTIONS)
+        self._notify_hints = NotifyHints(self, self._urgent_pool)
+        self.hints: Hints = self._notify_hints
+        self._identity: str | None = None  # of the tables, once they have been checked
 
     async def start(self) -> None:
-        """Connect, make the tables if they are missing, and check that they can be read."""
-        await self.load("", "")
-
-    async def load(self, name: str, message_id: str) -> StoredActor:
-        """Return the state of an actor, and its reply to the message with this id."""
-        row = await self._fetch_row(_LOAD, _key(name), _key(message_id))
-        return stored_actor(message_id, row)
-
-    async def save(self, name: str, version: int, state: str, reply: StoredReply) -> bool:
-        """Store a state and a reply, unless *version* is not the latest any more."""
-        row = await self._fetch_row(
-            _SAVE, _key(name), version, state, _key(reply.id), reply.at, reply.message, reply.body
-        )
-        return row is not None
-
-    async def prune(self, until: float) -> bool:
-        """Delete some of the replies up to this time; return whether there were any."""
-        return await self._fetch_row(_PRUNE, until, PRUNED_AT_ONCE) is not None
+        """Connect, create the tables if they are missing, and check their format."""
+        self._pool.open()
+        self._urgent_pool.open()
+        await self._check_tables()
 
     async def close(self) -> None:
-        """Close the connections without waiting for the server. Later statements keep none open."""
-        self._pool.close()
+        """Close the connections. Later transactions keep none open."""
+        try:
+            await self._notify_hints.close()
+        finally:
+            self._pool.close()
+            self._urgent_pool.close()
 
-    async def _fetch_row(self, query: str, *arguments: object) -> Row | None:
-        """Run a statement; repeat it while a server that has answered before is away."""
-        reason = f"no answer in {STATEMENT_TIMEOUT:g} seconds; check the server and the network"
-        with suppress(TimeoutError):
-            async with asyncio.timeout(STATEMENT_TIMEOUT):
-                while True:
-                    try:
-                        row = await self._pool.fetch_row(query, arguments)
-                    except Exception as error:
-                        reason = _reason(error)
-                        if not self._has_answered or not _is_transient(error):
-                            break
-                    else:
-                        self._has_answered = True
-                        return row
-                    await asyncio.sleep(_RETRY_PAUSE)
-        # Outside of `except`, because the frames of asyncpg's error have the password.
+    # ------------------------------------------------------------ the tables
+
+    async def has_tables(self) -> bool:
+        """Tell whether the database has the tables of effactor, and create none."""
+        return bool(await self._transact(partial(execute, _HAS_TABLES), is_repeatable=True))
+
+    async def _check_tables(self) -> None:
+        # Even with IF NOT EXISTS, CREATE needs the right to create, and fails beside another one.
+        if not await self.has_tables():
+            await self._transact(_create_tables, begins=True, is_repeatable=True)
+        read = partial(execute, "SELECT format, identity FROM effactor_format")
+        [[stored_format, identity]] = await self._transact(read, is_repeatable=True)
+        check_format(self.path, stored_format)
+        self._identity = identity
+
+    # ------------------------------------------------------------ transactions
+
+    async def read(self, make: Callable[[], Transaction[A]]) -> A:
+        """Run statements that change nothing."""
+        if self._identity is None:
+            await self._check_tables()
+        return await self._transact(make, is_repeatable=True)
+
+    async def write(
+        self,
+        make: Callable[[], Transaction[A]],
+        *,
+        is_one_statement: bool = False,
+        is_repeatable: bool = False,
+        is_urgent: bool = False,
+    ) -> A:
+        """Run a transaction; see `Database.write`."""
+        if self._identity is None:
+            await self._check_tables()
+        return await self._transact(
+            make, begins=not is_one_statement, is_repeatable=is_repeatable, is_urgent=is_urgent
+        )
+
+    async def write_within(self, connection: AsyncpgConnection, transaction: Transaction[A]) -> A:
+        """Run a transaction on a user's connection, as a part of the one that is open there.
+
+        Raises:
+            ValueError: If the connection leads to other tables, where no replica would look.
+        """
+        if self._identity is None:
+            await self._check_tables()
+        try:
+            async with connection.transaction():
+                identities = await _run(connection, _identities())
+                if identities != [self._identity]:
+                    raise ValueError(
+                        f"connection does not lead to the tables of {self.path}; connect it to "
+                        "that database, with the same search_path"
+                    )
+                return await _run(connection, transaction)
+        except _DriverError as error:
+            reason = error.reason
         raise StoreFailed(self.path, reason)
 
+    async def _transact(
+        self,
+        make: Callable[[], Transaction[A]],
+        *,
+        begins: bool = False,
+        is_repeatable: bool,
+        is_urgent: bool = False,
+    ) -> A:
+        """Run a transaction; repeat it while a server that has answered before is away."""
+        pool = self._urgent_pool if is_urgent else self._pool
+        clock = asyncio.get_running_loop().time
+        deadline = clock() + STATEMENT_TIMEOUT
+        may_be_committed = False
+        while True:
+            try:
+                return await self._attempt(pool, make, begins=begins)
+            except _DriverError as error:
+                reason = error.reason
+                may_repeat = error.is_passing and (is_repeatable or not error.may_be_committed)
+                may_be_committed = may_be_committed or error.may_be_committed
+                if error.spoils_others:
+                    await pool.expire()
+            if not may_repeat or self._identity is None or clock() >= deadline:
+                break
+            await asyncio.sleep(_RETRY_PAUSE)
+        # Outside of `except`, because the frames of asyncpg's error have the password.
+        if may_be_committed and (begins or not is_repeatable):
+            raise CommitUnknown(self.path, f"{reason}; the change may have been stored")
+        raise StoreFailed(self.path, reason)
 
-def _sqlstate(error: Exception) -> str:
-    return getattr(error, "sqlstate", _NO_SQLSTATE)
+    async def _attempt(
+        self, pool: ConnectionPool, make: Callable[[], Transaction[A]], *, begins: bool
+    ) -> A:
+        try:
+            connection = await pool.acquire(STATEMENT_TIMEOUT)
+        except Exception as error:
+            raise _DriverError(error) from None
+        is_clean = False  # whether the connection can serve another transaction
+        try:
+            if begins:
+                timeout = f"idle_in_transaction_session_timeout = {self.idle_timeout * 1000:.0f}"
+                await _command(
+                    connection, f"BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL {timeout}"
+                )
+            try:
+                result = await _run(connection, make(), commits_each=not begins)
+            except _DriverError:
+                raise
+            except Exception:
+                if begins:
+                    await _command(connection, "ROLLBACK")
+                is_clean = True
+                raise
+            if begins:
+                await _command(connection, "COMMIT", is_commit=True)
+            is_clean = True
+            return result
+        finally:
+            if is_clean:
+                await pool.release(connection)
+            else:
+                pool.cut(connection)
 
 
-def _is_transient(error: Exception) -> bool:
-    return _sqlstate(error)[:2] in _TRANSIENT_CLASSES
+async def _command(connection: AsyncpgConnection, sql: str, *, is_commit: bool = False) -> None:
+    try:
+        await connection.execute(sql, timeout=STATEMENT_TIMEOUT)
+    except Exception as error:
+        raise _DriverError(error, is_commit=is_commit) from None
 
 
-def _reason(error: Exception) -> str:
-    """Return one line about an error, with the way out."""
-    text = str(error) or repr(error)
-    return text.splitlines()[0] + _ADVICE.get(_sqlstate(error), "")
+async def _run(
+    connection: AsyncpgConnection, transaction: Transaction[A], *, commits_each: bool = False
+) -> A:
+    """Run the statements of a transaction, and return its result."""
+    try:
+        statement = next(transaction)
+        while True:
+            try:
+                rows = await _fetch(connection, statement)
+            except Exception as error:
+                raise _DriverError(error, is_commit=commits_each) from None
+            statement = transaction.send(rows)
+    except StopIteration as end:
+        result: A = end.value
+        return result
+
+
+async def _fetch(connection: AsyncpgConnection, statement: Statement) -> Sequence[Row]:
+    sql = for_postgres(statement.sql)
+    if statement.more_values:
+        all_values = [statement.values, *statement.more_values]
+        return await connection.fetchmany(sql, all_values, timeout=STATEMENT_TIMEOUT)
+    return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
+
+
+def _create_tables() -> Transaction[None]:
+    yield from lock("tables")
+    if (yield from execute(_HAS_TABLES)):
+        return
+    without_comments = re.sub(r"--.*", "", schema())
+    for statement in filter(str.strip, without_comments.split(";")):
+        yield from execute(statement)
+    yield from execute(_FORMAT_TABLE)
+    yield from execute(_SET_FORMAT, FORMAT)
+
+
+def _identities() -> Transaction[list[str]]:
+    rows: Sequence[Row] = ()
+    if (yield from execute(_HAS_TABLES)):
+        rows = yield from execute("SELECT identity FROM effactor_format")
+    return [identity for [identity] in rows]

@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import override
 
+from effactor._arguments import Duration, to_seconds
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor.programs._typevars import A
@@ -273,7 +274,7 @@ def worlds(
     lossy: bool = False,
     duplicating: bool = False,
     order: TaskOrder = "any",
-    max_delay: float = MAX_DELAY,
+    max_delay: Duration = MAX_DELAY,
     max_steps: int = MAX_STEPS,
 ) -> st.SearchStrategy[World]:
     """Return a Hypothesis strategy for simulations, for `@given`.
@@ -311,6 +312,7 @@ def worlds(
             f"worlds: strategy must be one of {known}, got {strategy!r}; the other strategies of "
             "explore cannot be combined with Hypothesis"
         )
+    max_delay = to_seconds(max_delay)
     given = Conditions(delivery, lossy, duplicating, faults, JITTER, order, max_delay)
     conditions = given.checked("worlds")
 

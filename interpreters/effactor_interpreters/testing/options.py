@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import pytest
 
+from effactor._arguments import to_seconds
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -127,6 +129,9 @@ def marked(item: pytest.Item) -> dict[str, Any]:
                 said = f"has no argument {name!r}; {hint}it has {', '.join(known)}"
                 pytest.fail(f"pytest.mark.explore {said}", pytrace=False)
         arguments |= mark.kwargs
+    for name in ("max_delay", "budget"):
+        if name in arguments:
+            arguments[name] = to_seconds(arguments[name])
     return arguments
 
 

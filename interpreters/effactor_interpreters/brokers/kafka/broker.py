@@ -11,7 +11,14 @@ from typing import TYPE_CHECKING, Any, Final, Literal, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, check_type, imported, number
+from effactor._arguments import (
+    Duration,
+    check_choice,
+    check_type,
+    imported,
+    in_seconds,
+    to_seconds,
+)
 from effactor.topics._broker import Broker, Group, Listener, Member, StoredDeadLetter, check_removed
 from effactor.topics._topic import Key, Subscription, Topic
 
@@ -59,7 +66,7 @@ class KafkaBroker(Broker):
         servers: str,
         *,
         start: Literal["earliest", "now"] = "earliest",
-        session_timeout: float = 10,
+        session_timeout: Duration = 10,
         creates: bool = True,
         config: Mapping[str, Any] | None = None,
     ) -> None:
@@ -74,7 +81,7 @@ class KafkaBroker(Broker):
                 "and a password belong into config="
             )
         check_choice(where, "start", start, ("earliest", "now"))
-        number(where, "session_timeout", session_timeout, least=1)
+        session_timeout = in_seconds(where, "session_timeout", session_timeout, least=1)
         check_type(where, "creates", creates, bool, "True or False")
         imported(where, "confluent_kafka", "confluent-kafka", "kafka")
         imported(where, "msgspec", "msgspec", "kafka")
@@ -165,7 +172,9 @@ class KafkaBroker(Broker):
         self, subscription: Subscription[Any], wake: Callable[[], None], *, temporary: bool = False
     ) -> Member:
         """Join the consumer group of a subscription."""
-        return self._here.group(subscription, temporary=temporary).join(subscription.lease, wake)
+        return self._here.group(subscription, temporary=temporary).join(
+            to_seconds(subscription.lease), wake
+        )
 
     @override
     def begin(self, subscription: Subscription[Any]) -> None:

@@ -14,7 +14,7 @@ from typing import Any, Final, Literal, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, check_type, count, number
+from effactor._arguments import Duration, check_choice, check_type, count, in_seconds
 from effactor.errors import MailboxFull
 from effactor.topics._broker import (
     Broker,
@@ -116,7 +116,7 @@ class RedisBroker(Broker):
         prefix: str = "effactor:",
         capacity: int = 100_000,
         overflow: Literal["block", "reject", "drop_oldest"] = "block",
-        session_timeout: float = 10.0,
+        session_timeout: Duration = 10.0,
         codec: Codec | None = None,
     ) -> None:
         """Create the broker. The first system that uses it connects to the server."""
@@ -124,7 +124,7 @@ class RedisBroker(Broker):
         self.capacity: int = count(where, "capacity", capacity)
         check_choice(where, "overflow", overflow, ("block", "reject", "drop_oldest"))
         self._overflow = overflow
-        number(where, "session_timeout", session_timeout, least=0.1)
+        session_timeout = in_seconds(where, "session_timeout", session_timeout, least=0.1)
         self.codec: Final = codec or Codec()
         check_type(where, "prefix", prefix, str, "a str")
         check_type(where, "codec", self.codec, Codec, "a Codec")

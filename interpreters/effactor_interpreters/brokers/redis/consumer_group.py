@@ -42,6 +42,7 @@ from math import inf
 from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
+from effactor._arguments import to_seconds
 from effactor.topics._broker import Batch, Output, wrong_partitions
 from effactor_interpreters.brokers.redis.client import CONNECTING, CommandFailed, encode, read_entry
 
@@ -141,8 +142,10 @@ class RedisMember:
         witness: Witness,
     ) -> None:
         topic: Any = subscription.topics
-        self.name: Final = f"{session.process}/{number}/{round(1000 * subscription.lease)}"
-        self._session, self._wake, self._lease = session, wake, subscription.lease
+        self._session = session
+        self._wake = wake
+        self._lease = to_seconds(subscription.lease)
+        self.name: Final = f"{session.process}/{number}/{round(1000 * self._lease)}"
         self._topic: Topic[Any] = topic
         self._group = str(subscription.group)
         self._clock = asyncio.get_running_loop().time

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
     from temporalio.common import RawValue
 
-    from effactor_interpreters.durable.engine import Environment, State
+    from effactor_interpreters.durable.engine import Environment, RunFilter, State
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
@@ -81,7 +81,7 @@ class TemporalEngine:
 
     # ------------------------------------------------------------ the worker
 
-    async def open(self) -> None:
+    async def open(self, actors: Store | None) -> None:
         """Start a worker, if the server has the namespace."""
         async with self._connection.client(CONNECT_TIMEOUT) as client:
             request = service.DescribeNamespaceRequest(namespace=self._connection.namespace)
@@ -170,7 +170,7 @@ class TemporalEngine:
 
     # ------------------------------------------------------------ starts and ends
 
-    async def start(self, run: str, call: ProgramCall) -> StartedRun:
+    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
         """Start a run, unless this id has one."""
         memo = {"call": call.text, "digest": call.digest}
         policy = WorkflowIDReusePolicy.REJECT_DUPLICATE
@@ -276,7 +276,7 @@ class TemporalEngine:
 
     # ------------------------------------------------------------ signals and cancellations
 
-    async def signal(self, run: str, name: str, body: str) -> bool:
+    async def signal(self, run: str, name: str, body: str, key: str | None = None) -> bool:
         """Store a signal; return False if the run has ended."""
         if _state_of(await self._connection.describe(run)) == "running":
             with suppress(LookupError):
@@ -346,8 +346,9 @@ class TemporalEngine:
             return cause.message if isinstance(cause, TerminatedError) else str(cause)
         return ""
 
-    async def statuses(self, state: State | None) -> list[RunStatus]:
-        """Return the status of each run in a state, or of all; the oldest first."""
+    async def statuses(self, selection: RunFilter) -> list[RunStatus]:
+        """Return the status of each selected run, in the order of their start."""
+        state = selection.state
         listed = await self._list(_RUNNING if state in {"running", "stuck"} else _ALL)
         statuses: list[RunStatus] = []
         for run in dict.fromkeys(workflow.id for workflow in listed):

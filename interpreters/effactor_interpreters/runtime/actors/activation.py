@@ -34,7 +34,11 @@ from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
 from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
-from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED, Refusal, refuse
+from effactor_interpreters.runtime.state.dead_letters import (
+    UNDELIVERED,
+    Refusal,
+    refuse,
+)
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised
 from effactor_interpreters.runtime.state.loop_checks import check_here
@@ -65,9 +69,6 @@ Kind: TypeAlias = "type[Actor[Any]]"
 
 _MAX_FUTILE_STARTS: Final = 100
 """How many incarnations in a row may stop without handling the first message that waits."""
-
-_NO_SENDER: Final = Callback(lambda _: None)
-"""Takes the place of a sender that waits for room: its `tell` has already returned."""
 
 
 @final
@@ -350,11 +351,21 @@ def forward(cell: Cell, envelope: MessageEnvelope) -> None:
     if envelope.full is None or queue is None:
         settle(reply)
     elif envelope.full is Full.WAIT:
-        queue.blocked.append(BlockedSender(envelope, reply or _NO_SENDER))
+        queue.blocked.append(BlockedSender(envelope, reply or _absent_sender(envelope)))
     elif reply is not None:
         reply.set_exception(queue.full_error(envelope))
     else:
         cell.system.dead_letter(envelope.message, cell.full_path, str(queue.full_error(envelope)))
+
+
+def _absent_sender(envelope: MessageEnvelope) -> Callback:
+    """Take the place of a sender that waits for room, whose `tell` has already returned."""
+    cell = envelope.cell
+
+    def not_delivered(error: BaseException) -> None:
+        cell.system.dead_letter(envelope.message, cell.full_path, str(error), UNDELIVERED)
+
+    return Callback(lambda _: None, set_exception=not_delivered)
 
 
 def activations_of(system: System) -> Activations:

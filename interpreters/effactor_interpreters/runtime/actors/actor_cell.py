@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
+from effactor._arguments import Duration
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._call import current_key
@@ -63,6 +64,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     WORK,
 )
 from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system import MANY_TOLD, System
@@ -92,6 +94,8 @@ class ActorCell(Cell):
         if current_key.get() is not None:
             # The actor must not inherit the key of the step or message that starts it.
             variables.run(current_key.set, None)
+        if OWNING_SYSTEMS.get() != (system,):
+            variables.run(OWNING_SYSTEMS.set, (system,))
         super().__init__(system, parent, variables)
         self.ref: ActorRef[Any] = ActorRef(path, system.incarnation, self)
         self.adopt(actor)
@@ -121,10 +125,15 @@ class ActorCell(Cell):
     # ------------------------------------------------------------ asking and telling
 
     async def ask(
-        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
+        self,
+        message: object,
+        *,
+        timeout: Duration | None = None,
+        options: SendOptions | None = None,
     ) -> Any:
         """Send a message and wait for its reply."""
         system = self.system
+        seconds = None
         is_simple = (
             timeout is None
             and options is None
@@ -148,13 +157,13 @@ class ActorCell(Cell):
             answer = PendingAsk(pending_reply(self, message, None, answer))
         else:
             if not is_simple:
-                timeout = time_to_wait(system, "ask", timeout, options)
-            answer = send_ask(self, message, None, timeout, options)
+                seconds = time_to_wait(system, "ask", timeout, options)
+            answer = send_ask(self, message, None, seconds, options)
             if type(answer) is not PendingAsk:
                 return answer
         reply = answer.reply
         asker = system.current_cell() if reply.__class__ is Wait else None
-        timer = begin_waiting(self, answer, message, timeout, asker)
+        timer = begin_waiting(self, answer, message, seconds, asker)
         _since = system.world.clock()  # `dump` reads it, with the actor and the message
         try:
             return await (reply if asker is None else wait_for(reply))

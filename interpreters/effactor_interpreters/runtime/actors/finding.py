@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Never, cast
 
-from effactor._arguments import waiting_time
+from effactor._arguments import Duration, waiting_time
 from effactor._quoting import quoted
 from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
@@ -180,7 +180,11 @@ class MissingActor:
     _ref: ActorRef[Any]
 
     async def ask(
-        self, message: object, *, timeout: float | None = None, options: SendOptions | None = None
+        self,
+        message: object,
+        *,
+        timeout: Duration | None = None,
+        options: SendOptions | None = None,
     ) -> Never:
         """Fail, because the actor does not exist."""
         waiting_time("ask", timeout)
@@ -190,6 +194,16 @@ class MissingActor:
         """Make a dead letter of it."""
         dead_letter_for_missing(self._system, self._ref, message)
         await self._system.let_others_run()
+
+    def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
+        """Make a dead letter of it."""
+        dead_letter_for_missing(self._system, self._ref, message)
+
+    def ask_nowait(
+        self, message: object, timeout: Duration | None, options: SendOptions | None = None
+    ) -> Never:
+        """Fail, because the actor does not exist."""
+        raise no_actor_error(self._system, self._ref, message)
 
     def ask_stream(
         self, message: object, timeout: float | None, ahead: int, options: SendOptions | None
@@ -204,3 +218,7 @@ class MissingActor:
     async def stop(self, mode: HowToStop) -> None:
         """Do nothing: it has stopped."""
         check_stop_mode("stop", mode)
+
+    def stop_nowait(self, mode: HowToStop) -> None:
+        """Do nothing: it has stopped."""
+        check_stop_mode("stop_nowait", mode)

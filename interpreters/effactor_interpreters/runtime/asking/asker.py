@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, final
 
-from effactor._arguments import waiting_time
+from effactor._arguments import Duration, waiting_time
 from effactor.programs._operation import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
@@ -18,20 +18,20 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-def ask_seconds(system: System, timeout: float | None, where: str) -> float | None:
+def ask_seconds(system: System, timeout: Duration | None, where: str) -> float | None:
     """Check a timeout; return for how many seconds the ask waits, or None for no limit.
 
     *where* is the function that has received the timeout, for the error.
     """
     if timeout is None:
         return system.ask_timeout
-    if type(timeout) in {int, float} and 0 <= timeout < math.inf:
+    if (type(timeout) is float or type(timeout) is int) and 0 <= timeout < math.inf:
         return timeout  # the usual case needs no further checks
     return None if timeout == math.inf else waiting_time(where, timeout)
 
 
 def time_to_wait(
-    system: System, where: str, timeout: float | None, options: SendOptions | None
+    system: System, where: str, timeout: Duration | None, options: SendOptions | None
 ) -> float | None:
     """Check the arguments of a coroutine's ask; return for how many seconds it waits."""
     if options is not None:

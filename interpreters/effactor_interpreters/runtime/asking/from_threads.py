@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._arguments import Duration
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
@@ -37,7 +38,7 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
 
 
 def ask_from_thread(
-    cell: Cell, message: object, timeout: float | None, options: SendOptions | None = None
+    cell: Cell, message: object, timeout: Duration | None, options: SendOptions | None = None
 ) -> Future[Any]:
     """Ask on another thread; the `cancel` of the returned future cancels the ask.
 
@@ -92,7 +93,7 @@ class _AskFromThread:
 
     _cell: Cell
     _message: object
-    _timeout: float | None
+    _timeout: Duration | None
     _options: SendOptions | None
     future_for_thread: Future[Any] = field(default_factory=Future[Any])
     # Weak, like the reference from `future_for_thread` to this object. Otherwise a thread that

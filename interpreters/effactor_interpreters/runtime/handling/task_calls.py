@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, final
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import GRACE_PERIOD
+from effactor_interpreters.runtime.state.owning_systems import call_within
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -87,7 +88,8 @@ def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[
         # `create_task` accepts only coroutines, so other awaitables are wrapped. A coroutine is
         # not: if the wrapper were canceled before its start, it would never be awaited.
         work = awaitable if iscoroutine(awaitable) else _await(awaitable)
-        task = fiber.owner.system.loop.create_task(work)
+        system = fiber.owner.system
+        task = call_within(system, system.loop.create_task, work)
     call = TaskCall(fiber, operation, task)
     task.add_done_callback(call.ended)
     return fiber.wait(call)

@@ -41,7 +41,7 @@ from itertools import islice
 from sys import maxsize
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from effactor._arguments import seconds
+from effactor._arguments import to_seconds
 from effactor.actors._supervision import When, check_shutdown_mode
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import leave_behind
@@ -145,7 +145,6 @@ class Shutdown(Part):
     ) -> None:
         """Shut down and wait for the end; `ActorSystem.shutdown` explains it."""
         check_shutdown_mode(mode)
-        seconds("shutdown", "timeout", timeout)
         system = self._system
         if system.loop is None:
             system.start_nothing_more()
@@ -172,7 +171,6 @@ class Shutdown(Part):
 
         *timeout* counts from the first signal on.
         """
-        seconds("serve", "timeout", timeout)
         system = self._system
         system.bind()
         if _actor_that_waits_for_caller(system) is not None:
@@ -205,7 +203,8 @@ class Shutdown(Part):
             if holds or left == 0:
                 return left
             with suppress(TimeoutError):
-                pause = when.poll if left is None else min(when.poll, left)
+                poll = to_seconds(when.poll)
+                pause = poll if left is None else min(poll, left)
                 await asyncio.wait_for(self._begun.wait(), pause)
         return None if deadline is None else max(0.0, deadline - loop.time())
 

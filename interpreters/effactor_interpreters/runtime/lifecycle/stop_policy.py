@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, Final, final
 
+from effactor._arguments import to_seconds
 from effactor._quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.stop_requests import request_stop
@@ -145,7 +146,7 @@ def policy_of(cell: Cell, declared: object) -> StopRule | None:
     if isinstance(declared, AfterMessage):
         return LastMessageRule(declared.message)
     if isinstance(declared, AfterIdle):
-        return IdleRule(declared.seconds)
+        return IdleRule(to_seconds(declared.seconds))
     raise TypeError(
         f"{type(cell.actor).__name__}.stop_policy must return StopMode.NEVER, StopMode.ONE_TIME, "
         f"AfterMessage(message) or AfterIdle(seconds), got {quoted(declared)}"

@@ -180,7 +180,7 @@ class Persistence(Middleware):
         try:
             outcome = await _outcome(envelope, message, next_fn)
             if not envelope.stashed:
-                reply = await self._save(stored.version, envelope.id, fingerprint, outcome)
+                reply = await self._save(stored, envelope.id, fingerprint, outcome)
         except CancelledError:
             await self.restore(envelope.id)  # the transaction may have been committed
             raise
@@ -191,7 +191,7 @@ class Persistence(Middleware):
         return reply
 
     async def _save(
-        self, version: int, message_id: str, fingerprint: str, outcome: Exit[Any, Any]
+        self, loaded: StoredActor, message_id: str, fingerprint: str, outcome: Exit[Any, Any]
     ) -> StoredReply | None:
         """Store an outcome with the state; return None if another writer has won."""
         body = self._values.dumps(outcome)
@@ -200,7 +200,7 @@ class Persistence(Middleware):
             state = await self._encoded_state()
         now = self._cell.system.world.now().timestamp()
         reply = StoredReply(message_id, now, fingerprint, body)
-        if not await self._store.save(self._name, version, state, reply):
+        if not await self._store.save(self._name, loaded, state, reply):
             return None
         self._state = state
         return reply

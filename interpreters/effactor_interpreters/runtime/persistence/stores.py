@@ -3,24 +3,19 @@
 from __future__ import annotations
 
 import os
-import re
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, cast, final
+from typing import TYPE_CHECKING, final
 
 from typing_extensions import override
 
 from effactor._arguments import check_type
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.storage.store import Store
+from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.store import Store
-
-_SERVER: Final = re.compile(r"(?i)://|^\s*postgres[\w+]*:|password\s*=")
-"""Matches the URL of a server, even a misspelled one. It may have a password, so it must not be
-used as the name of a file."""
 
 
 def stores_of(system: System) -> Stores:
@@ -57,33 +52,40 @@ class Stores(Part):
         """Where persistent actors that start now keep their states."""
         return self.of_durables[0] if self.of_durables else self.own
 
-    def database(self, where: str, argument: str, path: str | os.PathLike[str]) -> Database:
-        """Open a file once, so that its actors and its runs share their commits."""
-        if str(path) in {"", ":memory:"} or _SERVER.search(str(path)):
+    def at(self, where: str, path: str | os.PathLike[str], argument: str = "store") -> Store:
+        """Open a file or a database of Postgres once, so that its actors and runs share it."""
+        from effactor_interpreters.storage import postgres
+
+        if not is_url(path):
+            return self._file(where, path, argument)
+        url = str(path)
+        if not self._world.reaches_servers:
+            return self.simulated_server(postgres.name_of(where, url, argument))
+        if url not in self._open:
+            self._open[url] = Store(postgres.PostgresDatabase(where, url, argument))
+        return self._open[url]
+
+    def simulated_server(self, address: str) -> Store:
+        """Open the database in memory that stands for a server in a simulation."""
+        if address not in self._open:
+            self._open[address] = Store(self._world.database(address))
+        return self._open[address]
+
+    def _file(self, where: str, path: str | os.PathLike[str], argument: str) -> Store:
+        if str(path) in {"", ":memory:"}:
             raise ValueError(f'{where}: {argument} must be the path of a file, such as "shop.db"')
         check_type(where, argument, path, str | os.PathLike, "the path of a file")
         name = os.path.normpath(path)
         if name not in self._open:
-            self._open[name] = self._world.database(name)
-        return cast("Database", self._open[name])  # the keys of the others are URLs
-
-    def at(self, where: str, path: str | os.PathLike[str]) -> Store:
-        """Open a store of persistent actors: a file, or a database of Postgres."""
-        from effactor_interpreters.storage import postgres
-
-        url = str(path)
-        if not _SERVER.search(url):
-            return self.database(where, "store", path)
-        if not self._world.reaches_servers:
-            return self._world.database(postgres.name_of(where, url))
-        return self._open.setdefault(url, postgres.Postgres(where, url))
+            self._open[name] = Store(self._world.database(name))
+        return self._open[name]
 
     @override
     async def start(self) -> None:
         for store in list(self._open.values()):
-            await store.start()
+            await store.database.start()
 
     @override
     async def finish(self) -> None:
         for store in list(self._open.values()):
-            await store.close()
+            await store.database.close()

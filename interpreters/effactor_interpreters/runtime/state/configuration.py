@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol, final
 
+from effactor._arguments import seconds
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
     from contextvars import Context
@@ -196,7 +198,7 @@ class Configuration:
         mailbox = self.props.mailbox
         if mailbox is not None:
             self.inbox = mailbox.open()
-            self.time_to_live = mailbox.time_to_live
+            self.time_to_live = seconds("mailbox", "time_to_live", mailbox.time_to_live)
         self.middlewares = self.props.middlewares or ()
 
     def add_middleware(self, middleware: Middleware) -> None:

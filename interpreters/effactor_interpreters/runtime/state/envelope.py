@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeAlias, fin
 
 from typing_extensions import override
 
+from effactor._arguments import to_seconds
 from effactor.actors._envelope import SendOptions
 from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
@@ -340,11 +341,10 @@ class MessageEnvelope:
     @property
     def time_to_live(self) -> float | None:
         """For how many seconds it may wait; None for ever."""
-        chosen = None if self.options is None else self.options.time_to_live
-        if chosen is None:
-            configuration = self.cell.configuration
-            chosen = None if configuration is None else configuration.time_to_live
-        return chosen
+        if self.options is not None and self.options.time_to_live is not None:
+            return to_seconds(self.options.time_to_live)
+        configuration = self.cell.configuration
+        return None if configuration is None else configuration.time_to_live
 
     def expired_error(self) -> MessageDropped:
         """Make the error of a message that has waited for too long."""

@@ -529,8 +529,10 @@ class MessageQueue:
             error = self.full_error(envelope)
             self._call_on_loop(partial(emit_dropped, envelope, error))
             raise error
+        elif isfuture(result):
+            self._report_on_loop(partial(_watch_delivery, delivery=result), envelope)
         elif result is not None:
-            self._report_on_loop(self._report_dropped, cast("Queued", result))
+            self._report_on_loop(self._report_dropped, result)
         if must_wake:
             self._wake_from_thread()
         if self._barriers:

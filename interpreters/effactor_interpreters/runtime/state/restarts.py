@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
+from effactor._arguments import to_seconds
+
 if TYPE_CHECKING:
     from effactor.actors._supervision import SupervisorStrategy
     from effactor.schedules._schedule import Schedule
@@ -29,11 +31,12 @@ class Restarts:
         """
         now = world.clock()
         times = self._times
-        while times and now - times[0] > strategy.within_seconds:
+        window = to_seconds(strategy.within_seconds)
+        while times and now - times[0] > window:
             times.popleft()
         limit = strategy.max_restarts
         if limit is not None and len(times) >= limit:
-            return f"stopped after more than {limit} restarts in {strategy.within_seconds:g} s"
+            return f"stopped after more than {limit} restarts in {window:g} s"
         delay = 0.0
         schedule = strategy.backoff
         if schedule is not None:

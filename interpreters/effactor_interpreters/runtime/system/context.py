@@ -5,7 +5,7 @@ from __future__ import annotations
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import number
+from effactor._arguments import Duration, in_seconds, time_left
 from effactor.actors._behavior_builder import check_become
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
@@ -189,21 +189,23 @@ class CellContext(Orchestrating):
         return unstash_all(self._cell)
 
     def schedule_once(
-        self, delay: float, message: object, to: ActorRef[Any] | None = None
+        self, delay: Duration, message: object, to: ActorRef[Any] | None = None
     ) -> Scheduled:
         """Send a message after a delay."""
         cell = self._cell
         ref = _timer_target("schedule_once", cell, to)
-        number("schedule_once", "delay", delay)
+        delay = time_left("schedule_once", "delay", delay)
         timer = Scheduled(cell, message, ref, "once")
         envelope = envelope_of(cell.system.current_cell())
         tell_after_delay(ScheduleOnce(delay, ref, message), timer, cell, envelope)
         return timer
 
-    def every(self, interval: float, message: object, to: ActorRef[Any] | None = None) -> Recurring:
+    def every(
+        self, interval: Duration, message: object, to: ActorRef[Any] | None = None
+    ) -> Recurring:
         """Send a message repeatedly, at each multiple of an interval from now."""
         ref = _timer_target("every", self._cell, to)
-        number("every", "interval", interval, least=SHORTEST)
+        interval = in_seconds("every", "interval", interval, least=SHORTEST)
         return Recurring(self._cell, interval, message, ref)
 
 

@@ -1,26 +1,49 @@
-"""The current system: that of the running handler, or of the innermost `async with`."""
+"""The system of code that names none.
+
+`async for item in stream` takes that of the running handler, or of the innermost `async with`. Any
+system would give it the same items.
+
+For the ref of a virtual actor the choice matters, because another system has another actor, with
+another state. Invariant: such a ref is used only if exactly one system can be meant. That is the
+system of the handler or step; or else of the one enclosing `async with`; or else the only one that
+is open on this event loop.
+"""
 
 from __future__ import annotations
 
 import asyncio
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
 
+from effactor._quoting import quoted
+from effactor.errors import UnboundRef
+from effactor.programs._call import current_key
+from effactor_interpreters.runtime.actors.activation import activations_of
+from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor.actors._ref import ActorRef, Binding
+    from effactor_interpreters.runtime.actors.finding import MissingActor
     from effactor_interpreters.runtime.state.system import System
 
 _ENTERED: Final[ContextVar[System | None]] = ContextVar("effactor_system", default=None)
+_ALL_SYSTEMS: Final[WeakKeyDictionary[System, None]] = WeakKeyDictionary()
 
 
 @dataclass
 class _Entered(Part):
-    """Remembers which system was the current one before this one was entered."""
+    """Remembers the context from before this system was entered."""
 
     outer: System | None
+    outer_owners: tuple[System, ...]
+    is_default: bool
 
 
 def current_system(where: str) -> System:
@@ -35,15 +58,67 @@ def current_system(where: str) -> System:
     return system
 
 
-def enter_system(system: System) -> None:
-    """Attach a system to the running loop, and make it the current one."""
+def enter_system(system: System, *, is_default: bool = False) -> None:
+    """Attach a system to the running loop, and make it the current one.
+
+    A system that *is_default* exists without the user's doing, as that of a simulation does.
+    """
     # Its parts are started afterwards, where a failure shuts the system down.
     system.bind(tells_parts=False)
-    system.parts.attach(_Entered(_ENTERED.get()))
+    owners = OWNING_SYSTEMS.get()
+    system.parts.attach(_Entered(_ENTERED.get(), owners, is_default))
     _ENTERED.set(system)
+    if not is_default:
+        others = [each for each in owners if each is not system and _is_open(each, system.loop)]
+        OWNING_SYSTEMS.set((*others, system))
 
 
 def leave_system(system: System) -> None:
     """Restore the system that was the current one before `enter_system`."""
     entered = system.parts.find(_Entered)
     _ENTERED.set(None if entered is None else entered.outer)
+    OWNING_SYSTEMS.set(() if entered is None else entered.outer_owners)
+
+
+def note_new_system(system: System) -> None:
+    """Count a system among those that the ref of a virtual actor may mean."""
+    _ALL_SYSTEMS[system] = None
+
+
+def binding_here(where: str, ref: ActorRef[Any]) -> Binding | MissingActor:
+    """Bind the ref of a virtual actor in the one system that it can mean, or raise `UnboundRef`."""
+    if current_key.get() == "":
+        reason = "the body of a durable program would send the message again in each replay"
+        raise UnboundRef(ref.path, reason)
+    systems = OWNING_SYSTEMS.get() or _systems_of_this_loop()
+    if len(systems) > 1:
+        names = " or ".join(sorted(quoted(system.name) for system in systems))
+        raise UnboundRef(ref.path, f"here it may mean the actor of the system {names}")
+    if not systems:
+        raise UnboundRef(ref.path, 'this code does not run inside "async with ActorSystem()"')
+    systems[0].bind()
+    return binding_for(systems[0], where, ref)
+
+
+def _systems_of_this_loop() -> Sequence[System]:
+    """List the systems that a task may mean which has inherited none, such as a web request."""
+    try:
+        loop = asyncio.get_running_loop()
+    except RuntimeError:
+        return []
+    # `keyrefs` makes a copy, so other threads may create systems meanwhile.
+    alive = (reference() for reference in _ALL_SYSTEMS.keyrefs())
+    systems = [system for system in alive if system is not None and _is_open(system, loop)]
+    if len(systems) == 1 and systems[0].parts.find(_Entered) is None:
+        return []  # it may be the internal system of a library
+    return [system for system in systems if not _is_unused_default(system)] or systems
+
+
+def _is_open(system: System, loop: object) -> bool:
+    return system.loop is loop and not system.is_closed
+
+
+def _is_unused_default(system: System) -> bool:
+    entered = system.parts.find(_Entered)
+    is_used = bool(system.cells or activations_of(system).kinds)
+    return entered is not None and entered.is_default and not is_used

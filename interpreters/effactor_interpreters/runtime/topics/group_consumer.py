@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
+from effactor._arguments import to_seconds
 from effactor.actors._envelope import SendOptions
 from effactor.errors import AskTimeout, MailboxFull, MessageDropped, Undecodable, Unhandled
 from effactor_interpreters.fibers.context_propagation import using
@@ -69,7 +70,8 @@ class GroupConsumer:
         self._cell = cell
         self._is_leaving = False
         self._idle: list[asyncio.Future[None]] = []  # one for each task that has found no batch
-        at_broker = replace(subscription, lease=subscription.lease + ACKNOWLEDGE_INTERVAL)
+        lease = to_seconds(subscription.lease)
+        at_broker = replace(subscription, lease=lease + ACKNOWLEDGE_INTERVAL)
         self._member = owner.join(at_broker, self._wake, broker)
         name = f"{subscription.group} of {cell.full_path}"
         # With empty contexts: the tasks outlive the message that the actor may be handling now.

@@ -22,6 +22,7 @@ import asyncio
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 
+from effactor._arguments import to_seconds
 from effactor._quoting import one_line, quoted
 from effactor.errors import AskFailed, HandlerFailed, Undecodable
 from effactor.topics._broker import MALFORMED, Resent
@@ -171,7 +172,7 @@ class Deliveries:
 
     async def pause(self, seconds: float, renew: Callable[[], bool]) -> bool:
         """Wait, and *renew* the lease. Return False as soon as that fails or the member ends."""
-        steps = max(1, ceil(_RENEWALS_PER_LEASE * seconds / self.rules.lease))
+        steps = max(1, ceil(_RENEWALS_PER_LEASE * seconds / to_seconds(self.rules.lease)))
         for _ in range(steps):
             if self.ended.done() or not renew():
                 return False

@@ -287,7 +287,8 @@ class TurnTaker(Generic[S]):
 
     def begin_turn(self, driver: Driver | None = None) -> None:
         """Run without a driver of the pool: to hand messages on, or in a real task."""
-        self.state = RUNNING
+        if self.state != STOPPED:
+            self.state = RUNNING
         self.driver = driver
 
     def end_turn(self) -> None:
@@ -323,7 +324,8 @@ class TurnTaker(Generic[S]):
 
     def pause(self) -> None:
         """Learn that its handler waits."""
-        self.state = SUSPENDED
+        if self.state != STOPPED:
+            self.state = SUSPENDED
 
     def _suspend(self, driver: Driver, waited: Any) -> None:
         """Do with what the handler yields what asyncio's Task does."""

@@ -14,7 +14,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.actors._virtual import RegistryStore
 from effactor.errors import StoreFailed
-from effactor_interpreters.storage.database import LOCK_TIMEOUT
+from effactor_interpreters.storage.sqlite import LOCK_TIMEOUT
 from effactor_interpreters.storage.sqlite_files import (
     IN_MEMORY,
     connect,

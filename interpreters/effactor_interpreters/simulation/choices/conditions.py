@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
-from effactor._arguments import check_choice, check_type, number
+from effactor._arguments import check_choice, check_type, in_seconds, number
 from effactor.faults._budget import Faults
 from effactor.faults._fault import KINDS, Kind
 from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
@@ -124,7 +124,7 @@ class Conditions:
         number(where, "jitter", self.jitter, kind="part of a sleep's time", most=_MOST_JITTER)
         check_choice(where, "order", self.order, TASK_ORDERS)
         if self.max_delay != math.inf:
-            number(where, "max_delay", self.max_delay, others=", or math.inf")
+            in_seconds(where, "max_delay", self.max_delay, others=", or math.inf")
         expected = "Faults(...), as in Faults(crash=True)"
         check_type(where, "faults", self.faults, Faults | None, expected)
         check_choice(where, "delivery", self.delivery, ORDERS)

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable
+from effactor._arguments import Duration, check_callable, to_seconds
 from effactor._quoting import Redact, quoted, without
 from effactor.errors import NonDeterminism, Violation
 from effactor.faults._budget import Faults
@@ -308,7 +308,7 @@ def explore(
     strategy: str = "portfolio",
     faults: Faults | None = None,
     order: TaskOrder = "any",
-    max_delay: float = MAX_DELAY,
+    max_delay: Duration = MAX_DELAY,
     *,
     delivery: Order = "fifo",
     lossy: bool = False,
@@ -316,7 +316,7 @@ def explore(
     jitter: float = JITTER,
     max_steps: int = MAX_STEPS,
     jobs: int = 1,
-    budget: float | None = None,
+    budget: Duration | None = None,
     progress: Callable[[int, int], object] | None = None,
     audit: float = 0.01,
 ) -> Verdict:
@@ -375,11 +375,14 @@ def explore(
     check_seed("explore", seed)
     check_count("explore", "schedules", schedules)
     check_count("explore", "max_steps", max_steps)
+    max_delay = to_seconds(max_delay)
     given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
     conditions = given.checked("explore")
     check_reduction("explore", strategy, conditions)
     trials = Trials(scenario, seed, max_steps, conditions, audit)
     plan = trials.plan(strategy)
+    if budget is not None:
+        budget = to_seconds(budget)
     _check_search(plan, strategy, jobs, budget, audit)
     expected = "a function of the number of runs and of steps"
     check_callable("explore", "progress", progress, expected, optional=True)

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor._arguments import seconds
+from effactor._arguments import Duration, seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.consistency._history import History, Outcome
@@ -125,7 +125,7 @@ class Oracles:
         self,
         predicate: Callable[[], Any],
         *,
-        within: float | None = None,
+        within: Duration | None = None,
         reads: Iterable[ActorRef[Any]] = (),
         name: str | None = None,
     ) -> None:
@@ -138,16 +138,16 @@ class Oracles:
             name: The name of the condition in reports.
         """
         a_predicate("sim.eventually", "predicate", predicate)
-        seconds("sim.eventually", "within", within)
+        limit = seconds("sim.eventually", "within", within)
         label, begun, held = name or name_of(predicate), self._world.nanoseconds, False
 
         def at_the_end() -> None:
             if not held:
-                raise Violation("eventually", label, self._world.steps, within=within)
+                raise Violation("eventually", label, self._world.steps, within=limit)
 
         def check() -> None:
             nonlocal held
-            if self._is_over(within, begun):
+            if self._is_over(limit, begun):
                 at_the_end()  # whatever is true now was false when the time was over
             held = held or bool(predicate())
 
@@ -159,7 +159,7 @@ class Oracles:
         cause: Callable[[], Any],
         effect: Callable[[], Any],
         *,
-        within: float | None = None,
+        within: Duration | None = None,
         reads: Iterable[ActorRef[Any]] = (),
         name: str | None = None,
     ) -> None:
@@ -175,16 +175,16 @@ class Oracles:
         a_predicate("sim.leads_to", "cause", cause)
         a_predicate("sim.leads_to", "effect", effect)
         label = name or f"{name_of(cause)} leads to {name_of(effect)}"
-        seconds("sim.leads_to", "within", within)
+        limit = seconds("sim.leads_to", "within", within)
         since: tuple[int, int] | None = None  # step and time of a cause without effect
 
         def at_the_end() -> None:
             if since is not None:
-                raise Violation("leads_to", label, since[0], within=within)
+                raise Violation("leads_to", label, since[0], within=limit)
 
         def check() -> None:
             nonlocal since
-            if since is not None and self._is_over(within, since[1]):
+            if since is not None and self._is_over(limit, since[1]):
                 at_the_end()  # an effect that comes now comes too late
             if effect():
                 since = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor import programs as ops
+from effactor.programs._runs import StartIndependent
 from effactor.programs._stash_and_become import Become, Stash, Unbecome, UnstashAll
 from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.fibers.at_once import AtOnce
@@ -134,7 +135,7 @@ _EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]
 # Operations with an effect: before or after each of them an actor may crash.
 _RISKY: frozenset[type[Any]] = frozenset(
     (*_EFFECTS, *COORDINATION, ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn)
-) | {StartChild, Stash, ops.Signal}
+) | {StartChild, StartIndependent, Stash, ops.Signal}
 
 # Noted before they are performed: what they lead to comes after them.
 _NOTED_FIRST: frozenset[Kind] = frozenset(
@@ -229,7 +230,7 @@ def _risky(perform: Any, world: SimulatedWorld) -> Any:
 _RECORDED: Final[dict[type[Any], Any]] = {
     **OPERATIONS,
     **{cls: _recorded(cls, *effect) for cls, effect in _EFFECTS.items()},
-    **dict.fromkeys((*COORDINATION, ops.Signal), _coordinate),
+    **dict.fromkeys((*COORDINATION, ops.Signal, StartIndependent), _coordinate),
     ops.Spawn: _spawned,
     ops.AskEphemeral: _spawned,
     StartChild: _spawned,
@@ -252,6 +253,8 @@ def operations_of(world: SimulatedWorld) -> dict[type[Any], Any]:
 
 def _coordinated(operation: Any) -> str:
     """Name the queue, semaphore or the like of an operation: equal in all runs, if not unique."""
+    if isinstance(operation, StartIndependent):
+        return f"run {operation.id!r}"
     for name in ("deferred", "queue", "semaphore"):
         found = getattr(operation, name, None)
         if found is not None:

@@ -10,6 +10,7 @@ from typing import Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
 
+from effactor._arguments import Duration, to_seconds
 from effactor._quoting import error_text, quoted
 from effactor.faults._budget import Faults
 from effactor.programs._buggify import decides
@@ -286,7 +287,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: float = 0.0,
+    max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -300,7 +301,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: float = 0.0,
+    max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -314,7 +315,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: float = 0.0,
+    max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -327,7 +328,7 @@ def simulate(
     seed: int = 0,
     *,
     order: TaskOrder = "any",
-    max_delay: float = 0.0,
+    max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
@@ -366,6 +367,7 @@ def simulate(
     scenario = as_scenario("simulate", scenario)
     check_seed("simulate", seed)
     check_count("simulate", "max_steps", max_steps)
+    max_delay = to_seconds(max_delay)
     given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay)
     conditions = given.checked("simulate")
     with guarded():

@@ -10,6 +10,7 @@ link and pickling, on the simulated loop.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Coroutine, Generator
 from functools import partial
 from inspect import isawaitable, iscoroutine
@@ -24,7 +25,7 @@ from effactor.programs._typevars import A
 from effactor_interpreters.runtime.lifecycle.crashes import crash
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
-from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 if TYPE_CHECKING:
     from sqlite3 import Connection
@@ -143,13 +144,15 @@ class OutsideCoroutine(Generator[Any, Any, Any], Coroutine[Any, Any, Any]):
         return self
 
 
-class SimulatedDatabase(Database):
+class SimulatedDatabase(SqliteDatabase):
     """Each transaction is a step of its own, so that a crash can come before it or after it."""
 
     is_file = False
+    poll_interval = math.inf  # all its users are in this process, so each hint reaches them
 
     def __init__(self, path: str, used: Callable[[], None]) -> None:
         super().__init__(path)
+        self.is_server: bool = "://" in path
         self._used = used  # tells the strategies that the order of transactions matters
 
     @override

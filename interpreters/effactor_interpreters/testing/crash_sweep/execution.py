@@ -17,7 +17,7 @@ from effactor.programs._exits import Died
 from effactor.programs._signals import Signal
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import observe
-from effactor_interpreters.durable.sql_engine import SqlEngine
+from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.history import RunHistory
@@ -153,8 +153,8 @@ class Execution:
         if self.crashed_at:
             self._pass_downtime(process)
         await subject.start(system)
-        process.observer = self
         async with durable:
+            process.observer = self
             try:
                 if not self._is_stored:
                     await durable.start(release.program, id=RUN)
@@ -257,7 +257,7 @@ class Execution:
         self.sender.send_early()  # one of these may be the signal that it waits for
         engine = self._latest.engine
         assert isinstance(engine, SqlEngine)  # a simulation has no other
-        return not self._latest.process.disk.at_once(engine.journal.inbox(RUN))
+        return not self._latest.process.disk.at_once(engine.inbox(RUN))
 
     def _has_waited_too_long(self) -> bool:
         is_half_used = self._latest.process.steps > self._subject.max_steps // 2

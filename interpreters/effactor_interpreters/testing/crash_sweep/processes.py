@@ -40,8 +40,7 @@ if TYPE_CHECKING:
     from effactor.traces._record import Kind
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.store import StoredReply
+    from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 A = TypeVar("A")
 
@@ -51,6 +50,7 @@ _STEPS_BETWEEN_TURNS: Final = 100
 _READ_END: Final = """
     SELECT generation, (SELECT max(n) FROM events WHERE run = id) FROM runs WHERE id = ?
 """
+_READ_ACTORS: Final = "SELECT name, version FROM actors"
 _READ_EVENTS: Final = "SELECT kind, key, what FROM events WHERE run = ? AND n > ? ORDER BY n"
 
 
@@ -110,7 +110,7 @@ class Process(SimulatedWorld):
         if dead is None:
             self.databases[FILE] = SweptDatabase(FILE, self.used)
         else:
-            self.databases: dict[str, Database] = dead.databases
+            self.databases: dict[str, SqliteDatabase] = dead.databases
             self.records: list[tuple[Kind, str, str, Any, int]] = dead.records
             self.nanoseconds: int = dead.nanoseconds
             self.disk.disown()
@@ -172,12 +172,9 @@ class _JournalEnd(NamedTuple):
 class PendingTransaction(Generic[A]):
     """A transaction that a process is about to make."""
 
-    def __init__(
-        self, disk: SweptDatabase, function: Callable[[Connection], A], actor: str | None
-    ) -> None:
+    def __init__(self, disk: SweptDatabase, function: Callable[[Connection], A]) -> None:
         self._disk = disk
         self._function = function
-        self._actor = actor
 
     def commit(self) -> A:
         """Make it."""
@@ -185,13 +182,14 @@ class PendingTransaction(Generic[A]):
 
     def changes(self) -> list[Change]:
         """Find out what it would store, by making it and rolling it back."""
-        if self._actor is not None:
-            return [Change(f"state of the actor {self._actor}")]
         changes: list[Change] = []
 
         def try_out(db: Connection) -> None:
             before = _end_of_journal(db)
+            actors_before = set(db.execute(_READ_ACTORS))
             self._function(db)
+            for name, _version in sorted(set(db.execute(_READ_ACTORS)) - actors_before):
+                changes.append(Change(f"state of the actor {name}"))
             is_same_journal = _end_of_journal(db).generation == before.generation
             changes.extend(_changes_after(before.number if is_same_journal else -1, db))
             raise _RollBack
@@ -233,7 +231,6 @@ class SweptDatabase(SimulatedDatabase):
     """It shows each transaction that writes to the observer of the process that makes it."""
 
     _is_outsider = False
-    _saved_actor: str | None = None
 
     def changes(self) -> list[Change]:
         """List the events that are stored; none if the run does not exist."""
@@ -251,14 +248,8 @@ class SweptDatabase(SimulatedDatabase):
         raise AssertionError(f"{call!r} waits for something else than the database")
 
     @override
-    async def save(self, name: str, version: int, state: str, reply: StoredReply) -> bool:
-        self._saved_actor = name  # nothing waits before `transact` takes it
-        return await super().save(name, version, state, reply)
-
-    @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
-        transaction = PendingTransaction(self, function, self._saved_actor)
-        self._saved_actor = None
+        transaction = PendingTransaction(self, function)
         process = current_world()
         if self._is_outsider or not isinstance(process, Process):
             return transaction.commit()

@@ -17,7 +17,7 @@ from typing import Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_type, waiting_time
+from effactor._arguments import Duration, check_callable, check_type, to_seconds, waiting_time
 from effactor.errors import BadToken, RunStuck, Unencodable
 from effactor.programs._exits import Interrupted
 from effactor.programs._program import Program
@@ -62,7 +62,7 @@ def crash_sweep(
     signals: Mapping[str, object] | Sequence[tuple[str, object]] = (),
     setup: Callable[[], object] | None = None,
     on_start: Callable[[ActorSystem], object] | None = None,
-    max_downtime: float = math.inf,
+    max_downtime: Duration = math.inf,
     late_signals: bool = True,
     cancel: bool = True,
     temporal: bool = False,
@@ -138,6 +138,7 @@ def crash_sweep(
         check_type(SWEEP, name, flag, bool, "True or False")
     check_seed(SWEEP, seed)
     check_count(SWEEP, "max_steps", max_steps)
+    max_downtime = to_seconds(max_downtime)
     waiting_time(SWEEP, max_downtime, "max_downtime")
     release = release_of(program, programs)
     subject = Subject(

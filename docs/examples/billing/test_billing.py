@@ -1,0 +1,87 @@
+"""Tests the service in the simulator: a month on two replicas, and a crash at each step."""
+
+import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import asynccontextmanager
+
+import httpx
+import pytest
+
+from billing_service import create_app
+from effactor.interpreters import simulate
+from fake_gateway import Customer, FakeGateway
+
+HOUR = 3600
+DAY = 24 * HOUR
+
+
+@pytest.fixture(autouse=True)
+def _on_postgres(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("DATABASE", "postgresql://db/billing")  # a simulation has it in memory
+
+
+@asynccontextmanager
+async def replica(gateway: FakeGateway) -> AsyncGenerator[httpx.AsyncClient]:
+    """Run the service, send it webhooks, and return a client of it."""
+    app = create_app(httpx.ASGITransport(gateway.create_app()))
+    async with (
+        app.router.lifespan_context(app),
+        httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://billing") as client,
+    ):
+        sender = asyncio.create_task(gateway.send_webhooks(client))
+        try:
+            yield client
+        finally:
+            sender.cancel()
+
+
+def in_the_simulator(scenario: Callable[[], Awaitable[None]]) -> None:
+    run = simulate(scenario)
+    assert run.ok, run.error
+
+
+@pytest.mark.slow
+def test_each_customer_pays_once_in_a_month_with_a_downtime() -> None:
+    paying = [
+        Customer(f"customer-{n}", renews_on=2 + n % 7 * 2, declines=n % 3, webhooks=n // 3)
+        for n in range(9)
+    ]
+    broke = Customer("broke", renews_on=2, declines=3)
+    gateway = FakeGateway([*paying, broke])
+
+    async def scenario() -> None:  # it begins on 1 January 2000
+        async with replica(gateway), replica(gateway):
+            await asyncio.sleep(7 * DAY)
+        await asyncio.sleep(3 * DAY)
+        async with replica(gateway) as client, replica(gateway):
+            await asyncio.sleep(20 * DAY)
+            day = (await client.get("/runs/day/2000-01-02")).json()
+        assert day["state"] == "succeeded"
+        assert day["progress"] == {"due": 3, "paid": 2, "declined": 1}
+
+    in_the_simulator(scenario)
+    assert gateway.payments == {customer.name: 1 for customer in paying}
+
+
+@pytest.mark.slow
+def test_a_late_webhook_does_not_answer_for_the_next_attempt() -> None:
+    gateway = FakeGateway([Customer("ada", renews_on=20, declines=1, webhooks=0)])
+    invoice = "invoice/2030-01-20/ada"
+    charge = {"invoice": invoice, "attempt": 1, "customer": "ada"}
+    webhook = {"id": "event-1", "charge": charge, "outcome": "declined"}
+
+    async def scenario() -> None:
+        async with replica(gateway) as client:
+            await client.put("/days/2030-01-20")
+            await asyncio.sleep(3 * DAY + 1.5 * HOUR)  # the second attempt waits for its webhook
+            for _ in range(2):
+                assert (await client.post("/webhooks", json=webhook)).status_code == 200
+            status = (await client.get(f"/runs/{invoice}")).json()
+            assert status["progress"] == {"attempt": 2}
+            assert status["unread_signals"] == ["outcome 1"]
+            await asyncio.sleep(4 * DAY)
+            assert (await client.post("/webhooks", json=webhook)).status_code == 200
+            assert (await client.get("/runs/invoice/2030-01-20/bob")).status_code == 404
+
+    in_the_simulator(scenario)
+    assert gateway.payments == {"ada": 1}

@@ -1,0 +1,94 @@
+"""The DATABASE of `effactor runs`: a file or a URL, which the command uses and never creates."""
+
+# ruff: noqa: SLF001 - the engine is no part of the public API of `Durable`
+# pyright: reportPrivateUsage=false
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from effactor.cli._console import WrongInput
+from effactor.errors import EffactorError
+from effactor.programs._typevars import T
+from effactor.topics._codecs import Codec
+from effactor_interpreters.durable.engine import Environment
+from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.durable.sql.engine import SqlEngine
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.storage.database import Database
+from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.urls import is_url
+
+_TOOLS_OF_TEMPORAL: Final = (
+    "runs on Temporal are workflows, and the id of a run is that of its workflow; use Temporal's "
+    'web page, or "temporal workflow list", "describe", "signal", "cancel" and "result"; for check '
+    "and restart, call these methods of Durable"
+)
+
+
+class StoredRuns(NamedTuple):
+    """A `Durable` that is not entered, so that it performs no runs; and its internal parts."""
+
+    durable: Durable
+    engine: SqlEngine
+    environment: Environment
+
+
+def request_of(
+    database: str,
+    request: Callable[[StoredRuns], Awaitable[T]],
+    programs: Iterable[Any] = (),
+    *,
+    renames: Mapping[str, type[Any]] | None = None,
+    codec: Codec | None = None,
+    store: str | None = None,
+    **durable_options: Any,
+) -> T:
+    """Make a request of the runs in a database; raise `WrongInput` for any expected error."""
+    if database.lower().startswith("temporal:"):
+        raise WrongInput(_TOOLS_OF_TEMPORAL)
+    # The constructor of `Durable` creates a missing file, but does not connect to a server.
+    for where in (database, store):
+        if where is not None and not is_url(where):
+            _check_file(Path(where))
+
+    async def make_request() -> T:
+        async with ActorSystem(renames=renames, codec=codec) as system:
+            durable = Durable(system, database, programs, store=store, **durable_options)
+            engine = durable._engine
+            assert isinstance(engine, SqlEngine)
+            await _check_tables(engine.database)
+            if store is not None:
+                assert durable._store is not None
+                await _check_tables(durable._store.database)
+            return await request(StoredRuns(durable, engine, durable._environment))
+
+    try:
+        return asyncio.run(make_request())
+    except (EffactorError, ImportError, LookupError, TypeError, ValueError) as error:
+        raise WrongInput(str(error)) from None
+
+
+async def _check_tables(database: Database) -> None:
+    """Refuse a database without the tables of effactor: its first use would create them."""
+    if isinstance(database, PostgresDatabase) and not await database.has_tables():
+        raise WrongInput(
+            f"{database.path} has no tables of effactor; name the database of a Durable, with the "
+            "same search_path"
+        )
+
+
+def _check_file(file: Path) -> None:
+    try:
+        size = file.stat().st_size
+    except FileNotFoundError:
+        raise WrongInput(f"the file {str(file)!r} does not exist") from None
+    except OSError as error:
+        raise WrongInput(f"the file {str(file)!r} cannot be read: {error.strerror}") from None
+    if not file.is_file():
+        raise WrongInput(f"{str(file)!r} is not a file; name the file of a Durable")
+    if not size:
+        raise WrongInput(f"{file} is empty; name the file of a Durable")

@@ -1,0 +1,103 @@
+"""`Limit`: a limit on concurrency or on a rate, which all runs share by its name."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, final
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import Duration, check_type, count, in_seconds
+from effactor._quoting import quoted
+from effactor.programs._operation import InternalOperation
+from effactor.programs._program import AnyProgram, Program
+from effactor.programs._typevars import A, A_co, E, E_co, F
+
+_LONGEST_NAME: Final = 300  # characters; an entry of an index of Postgres has at most 2,704 bytes
+
+
+@final
+@dataclass(frozen=True, slots=True, init=False, repr=False)
+class Limit:
+    """A limit that all runs share by its name: on how many run at once, or start in some time.
+
+    Durable runs share it across all replicas, and a permit survives a crash. Other programs share
+    it within their system. Waiting runs are served in order of arrival. For a limit by key, put the
+    key into the name, as in `Limit(f"user/{user}", 1)`; a limit that nobody uses is forgotten.
+
+    A run keeps its permit while it sleeps or is stuck. So take nested limits in one order, and do
+    not hold a permit that your children need.
+
+    A name has one size at a time: while it is in use, a process that asks with a second size or
+    *per* gets a `ValueError`. A deployment may change both numbers. The new ones count as soon as
+    the new code takes or returns a permit, and no holder loses its permit.
+
+    Attributes:
+        name: What identifies it.
+        size: The number of permits.
+        per: The seconds of a rate; 0 for a limit on concurrency.
+    """
+
+    name: str
+    size: int
+    per: float
+
+    def __init__(self, name: str, size: int, *, per: Duration = 0) -> None:
+        """Describe a limit.
+
+        Args:
+            name: What identifies it: 1 to 300 printable characters.
+            size: How many programs may run at once, or start within *per*; at least 1.
+            per: Seconds or a `timedelta`. If it is not 0, at most *size* programs start in any span
+                of this length, however long they run.
+
+        Raises:
+            ValueError: If an argument is out of its range.
+        """
+        check_type("Limit", "name", name, str, "a string", '; write Limit("name", size)')
+        if not 0 < len(name) <= _LONGEST_NAME or not name.isprintable():
+            raise ValueError(
+                f"Limit: name must have 1 to {_LONGEST_NAME} printable characters, "
+                f"got {quoted(name)}"
+            )
+        object.__setattr__(self, "name", name)
+        object.__setattr__(self, "size", count("Limit", "size", size))
+        object.__setattr__(self, "per", float(in_seconds("Limit", "per", per)))
+
+    def with_permit(self, program: Program[A, E, F]) -> Program[A, E, F]:
+        """Run a program within the limit.
+
+        Args:
+            program: The program.
+
+        Returns:
+            A program that waits for a permit, and runs *program*. The permit is always returned.
+        """
+        return WithinLimit(self, structure.a_program("with_permit", "program", program))
+
+    @override
+    def __repr__(self) -> str:
+        per = f", per={self.per:g}" if self.per else ""
+        return f"Limit({self.name!r}, {self.size}{per})"
+
+
+@final
+@structure.slotted
+class WithinLimit(InternalOperation[A_co, E_co]):
+    """Run *source* with a permit of *limit*."""
+
+    limit: Limit
+    source: AnyProgram
+
+    @override
+    def describe(self) -> str:
+        return f"run with a permit of {self.limit!r}"
+
+
+def two_sizes(wanted: Limit, in_use: Limit) -> ValueError:
+    """Make the error for a name that has two sizes at one time."""
+    return ValueError(
+        f"with_permit: {wanted!r} has the name of {in_use!r}, which is in use; define the limit "
+        "once, or give each its own name"
+    )

@@ -1,0 +1,102 @@
+"""`free_cron`: sleep until the next time of a cron expression."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timezone, tzinfo
+from typing import TYPE_CHECKING, Final
+
+from effactor._arguments import check_type, imported
+from effactor._quoting import quoted
+from effactor.programs._do import Do, program
+from effactor.programs._program import Program
+from effactor.programs._time_random_log import Sleep, free_now, free_sleep
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
+_MARGIN: Final = 0.001  # seconds; more than any rounding of a clock
+
+
+def free_cron(
+    expression: str, *, zone: str = "UTC", after: datetime | None = None
+) -> Program[datetime]:
+    """Sleep until the next time of a cron expression. It needs the extra `cron`.
+
+    A schedule is a run that calls this, starts its job, and returns `Again`. After a downtime it
+    fires once. To catch up on every time that was missed, pass the last result as *after*.
+
+    Daylight saving is handled as by Debian's cron. A fixed time that the clock skips comes at the
+    end of the gap, and one that the clock repeats comes once.
+
+    Args:
+        expression: Minute, hour, day, month and weekday, such as `"30 6 * * MON"`. With six fields,
+            the first is the second.
+        zone: The time zone of the expression, such as `"Europe/Berlin"`.
+        after: The result is the first time after this one; by default after now. If the result has
+            passed, the program does not wait.
+
+    Returns:
+        A program that returns the time that was due, with the zone's offset at that time.
+
+    Raises:
+        ValueError: If *expression* is wrong or never comes, *zone* is unknown, or *after* has no
+            time zone.
+    """
+    check_type("free_cron", "expression", expression, str, "a string such as '30 6 * * MON'")
+    check_type("free_cron", "zone", zone, str, "a name such as 'Europe/Berlin'")
+    check_type("free_cron", "after", after, datetime | None, "a datetime or None")
+    if after is not None and after.utcoffset() is None:
+        raise ValueError(
+            f"free_cron: after must have a time zone, got {quoted(after)}; give it a tzinfo"
+        )
+    _ = _next_time(expression, zone, _ANY_TIME)
+    return cron(expression, zone, after)
+
+
+@program
+def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
+    """Do what `free_cron` says. Errors and traces call the wait by this function's name."""
+    now = yield from free_now()
+    due = _next_time(expression, zone, after or now)
+    yield from free_sleep(max((due - now).total_seconds(), 0))
+    now = yield from free_now()
+    if now < due:
+        # Timers do not follow the time of day exactly, and the next call would return this time
+        # again. A pause takes no position in a journal, so it moves no step.
+        yield from Sleep((due - now).total_seconds() + _MARGIN, is_pause=True)
+    return due
+
+
+def _next_time(expression: str, zone: str, after: datetime) -> datetime:
+    cronsim = imported("free_cron", "cronsim", "cronsim", "cron")
+    wrong = (
+        "free_cron: expression must be a cron expression with a time to come, such as "
+        f"'30 6 * * MON', got {quoted(expression)}"
+    )
+    try:
+        times: Iterator[datetime] = cronsim.CronSim(expression, after.astimezone(_zone_named(zone)))
+    except cronsim.CronSimError as error:
+        raise ValueError(f"{wrong}: {str(error).lower()}") from None
+    for local in times:
+        # With a fixed offset, the two times of a repeated hour are not equal.
+        offset = local.utcoffset()
+        assert offset is not None
+        due = local.replace(tzinfo=timezone(offset), fold=0)
+        if due > after:  # in the repetition of an hour, cronsim may give a time of its first pass
+            return due
+    raise ValueError(wrong)
+
+
+def _zone_named(zone: str) -> tzinfo:
+    if zone == "UTC":  # it needs no database of zones
+        return UTC
+    from zoneinfo import ZoneInfo  # here, because `import effactor` must be quick
+
+    try:
+        return ZoneInfo(zone)
+    except (KeyError, OSError, ValueError):
+        raise ValueError(
+            f"free_cron: zone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
+            "machine that knows no zones, pip install tzdata"
+        ) from None

@@ -1,0 +1,160 @@
+"""Runs that start runs, and that say how far they are."""
+
+from __future__ import annotations
+
+from typing import Any, Never, final, overload
+
+from typing_extensions import override
+
+import effactor.programs._structure as structure
+from effactor._arguments import check_type
+from effactor._quoting import quoted
+from effactor.programs._again import Again
+from effactor.programs._operation import Operation, R_co
+from effactor.programs._program import Block, Program
+from effactor.programs._typevars import A, E, E_co, F
+
+
+@final
+@structure.slotted
+class RunChild(Operation[R_co, E_co]):
+    """The operation of `free_run`.
+
+    Attributes:
+        call: The program of the child.
+        id: The id of the child, or None.
+    """
+
+    call: Block[Any, Any, Any]
+    id: str | None
+
+    @override
+    def describe(self) -> str:
+        return f"run the child {text_of_call(self.call, self.id)}"
+
+
+@final
+@structure.slotted
+class StartIndependent(Operation[R_co]):
+    """The operation of `free_start`.
+
+    Attributes:
+        call: The program of the new run.
+        id: The id of the new run, or None.
+    """
+
+    call: Block[Any, Any, Any]
+    id: str | None
+
+    @override
+    def describe(self) -> str:
+        return f"start the run {text_of_call(self.call, self.id)}"
+
+
+@final
+@structure.slotted
+class ReportProgress(Operation[None]):
+    """The operation of `free_progress`.
+
+    Attributes:
+        value: How far the run is.
+    """
+
+    value: object
+
+    @override
+    def describe(self) -> str:
+        return f"progress {quoted(self.value)}"
+
+
+# A program that only returns `Again` does not say what its last round returns.
+@overload
+def free_run(call: Program[Again, E, F], *, id: str | None = None) -> Program[Any, E, F]: ...
+@overload
+def free_run(call: Program[A | Again, E, F], *, id: str | None = None) -> Program[A, E, F]: ...
+def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[Any, Any, Any]:  # noqa: A002
+    """Run a program as a child run, and wait for its end.
+
+    In a durable run, the child has a journal and a status of its own, and any replica may perform
+    it. Its effects go to the `handlers` of `Durable`, and not to a `handle` of its parent. All
+    other interpreters run it in place.
+
+    An interrupt cancels the child, and waits for its finalizers. So `gather`, `race`, `timeout` and
+    `fork` work as with any program. If the child returns `Again`, the parent waits for its last
+    round.
+
+    Args:
+        call: A call of a function with `@program`. In a durable run, that is one of the `programs`.
+        id: The id of the durable child; by default one that begins with the parent's.
+
+    Returns:
+        A program with the result, failure or defect of the child. It raises `RunCancelled` if
+        somebody else cancels the child, and `ValueError` if a durable run has this id already.
+
+    Raises:
+        TypeError: If *call* is another kind of program.
+        ValueError: If *id* is empty or not printable.
+    """
+    return RunChild(_a_call("free_run", call), _optional_id("free_run", id))
+
+
+def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[str, Never, F]:  # noqa: A002
+    """Start an independent run, unless one has this id. Do not wait for it.
+
+    A durable run starts a durable run, which outlives it. Under `run_free`, the new run is a task
+    of the system: its failure is logged, and the shutdown interrupts it. A dry run only lists it.
+
+    Args:
+        call: A call of a function with `@program`. In a durable run, that is one of the `programs`.
+        id: The id of the new run; by default a new one.
+
+    Returns:
+        A program that returns the id.
+
+    Raises:
+        TypeError: If *call* is another kind of program.
+        ValueError: If *id* is empty or not printable.
+    """
+    return StartIndependent(_a_call("free_start", call), _optional_id("free_start", id))
+
+
+def free_progress(value: object) -> Program[None]:
+    """Say how far a run is: set `progress` in the status of a durable run.
+
+    It is stored with the run's next step or wait. It is no step itself, so a deployment may add or
+    remove it. All other interpreters write it to the log `effactor.program`, at the level "info".
+
+    Args:
+        value: Any value that a durable run can store, such as `{"sent": 12, "of": 40}`.
+
+    Returns:
+        A program that returns None.
+    """
+    return ReportProgress(value)
+
+
+def text_of_call(call: Block[Any, Any, Any], run: str | None) -> str:
+    """Write the call of a program, and the id of its run if it has one."""
+    arguments = [quoted(value) for value in call.args]
+    arguments += [f"{name}={quoted(value)}" for name, value in call.kwargs.items()]
+    text = f"{call.function.__qualname__.rpartition('.')[2]}({', '.join(arguments)})"
+    return text if run is None else f"{text} as {quoted(run)}"
+
+
+def _a_call(where: str, call: object) -> Block[Any, Any, Any]:
+    program = structure.a_program(where, "call", call)
+    if not isinstance(program, Block):
+        raise TypeError(
+            f"{where}: call must be a call of a function with @program, got {quoted(program)}; "
+            f"move what surrounds the call into such a function, or around {where}(...)"
+        )
+    return program
+
+
+def _optional_id(where: str, run: str | None) -> str | None:
+    if run is None:
+        return None
+    check_type(where, "id", run, str, "a string", "; write str(...)")
+    if not run or not run.isprintable():
+        raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}")
+    return run

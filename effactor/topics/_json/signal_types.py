@@ -1,0 +1,84 @@
+"""`SignalType`: makes the value of a signal fit the type that `free_signal` declares."""
+
+from __future__ import annotations
+
+import re
+from types import NoneType
+from typing import Any, Final, final, get_origin
+
+from typing_extensions import is_typeddict
+
+from effactor._quoting import class_of, error_text, one_line
+from effactor._type_hints import named
+from effactor.topics._json.formats import Formats, members_of
+from effactor.topics._json.scalars import Unsupported
+from effactor.topics._json.shape import Mismatch, all_shapes
+
+_LONGEST_REASON: Final = 300  # characters
+# What pydantic adds to each of its errors. It quotes the input, which may be a secret.
+_DETAILS_OF_PYDANTIC: Final = re.compile(r" \[type=\w+, input_value=.*(\n +For further.*)?")
+
+
+@final
+class SignalType:
+    """The declared type of a signal. It does not depend on a system, or on its codec."""
+
+    def __init__(self, annotation: Any) -> None:
+        """Raise `TypeError` if JSON cannot be converted to this type."""
+        self._name = named(annotation)
+        refusal = (
+            "free_signal: type must consist of builtin types, standard values such as datetime, "
+            f"enums, literals and classes with fields, got {self._name}"
+        )
+        way_out = "declare the type of its JSON, and convert that in the program"
+        try:
+            self._shape = Formats({}, {}).shape_of(annotation)
+            shapes = list(all_shapes(self._shape))  # this evaluates all annotations, and may fail
+        except Exception as error:
+            raise TypeError(f"{refusal}: {error_text(error)}") from error
+        for shape in shapes:
+            if isinstance(shape, Unsupported):
+                part = "" if shape is self._shape else f", which contains {named(shape.annotation)}"
+                raise TypeError(f"{refusal}{part}; {way_out}")
+        self._classes = tuple(member for member in members_of(annotation) if _is_class(member))
+
+    def fit(self, value: object) -> object:
+        """Convert JSON data to this type; return any other value as it is, if it has the type.
+
+        Raises:
+            ValueError: If the value does not fit. The text says why, in one line.
+        """
+        try:
+            if _is_json(value):
+                return self._shape.read(value)
+            # The fields of an instance are not checked: they may hold what JSON cannot.
+            if not isinstance(value, self._classes):
+                self._shape.read(self._shape.write(value))
+        except MemoryError:  # no fault of the value
+            raise
+        except Exception as error:  # a validator of the user's may raise anything
+            raise ValueError(f"it does not fit {self._name}: {_reason_of(error)}") from None
+        return value
+
+
+def _is_class(annotation: Any) -> bool:
+    """Tell whether `isinstance` decides if a value has this type."""
+    is_plain_class = isinstance(annotation, type) and get_origin(annotation) is None
+    return is_plain_class and annotation is not Any and not is_typeddict(annotation)
+
+
+def _is_json(value: Any) -> bool:
+    cls = class_of(value)
+    if cls is list:
+        return all(map(_is_json, value))
+    if cls is dict:
+        return all(type(key) is str and _is_json(item) for key, item in value.items())
+    return cls in (NoneType, bool, int, float, str)
+
+
+def _reason_of(error: Exception) -> str:
+    if isinstance(error, ValueError | TypeError | Mismatch):
+        text = _DETAILS_OF_PYDANTIC.sub("", str(error))
+    else:
+        text = error_text(error)
+    return one_line(" ".join(text.split()), _LONGEST_REASON)

@@ -1,0 +1,143 @@
+"""What `free_run`, `free_start` and `Limit` do in a durable run: programs over `run_steps`.
+
+The steps and waits that they begin, and their order, are a file format.
+
+Invariants:
+
+* A parent continues only after the exit of its child has come, also if it is interrupted.
+* A ticket that was taken is returned, also if its run is interrupted while it waits in line.
+* Only a permit that was used rests. Otherwise a run that waits with a timeout, and retries, would
+  push the end of the rest away for ever.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor.coordination._limit import WithinLimit
+from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._program import Fail, Pure
+from effactor.programs._resources import Bracket
+from effactor.programs._runs import RunChild, StartIndependent
+from effactor.programs._time_random_log import Sleep, free_now
+from effactor_interpreters.durable.run_steps import (
+    CancelRun,
+    ReservedSignal,
+    ReturnPermit,
+    StartRun,
+    TakePermit,
+    Ticket,
+    exit_signal,
+    permit_signal,
+)
+from effactor_interpreters.fibers.in_place import in_place
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
+
+    from effactor.coordination._limit import Limit
+    from effactor.programs._program import AnyProgram, Block
+    from effactor_interpreters.fibers.fiber import Fiber
+
+
+@final
+class _StartedChild:
+    """A child, as its parent's program sees it."""
+
+    def __init__(self, call: Block[Any, Any, Any], run: str) -> None:
+        self._call = call
+        self._run = run
+        self._has_ended = False
+
+    def result(self) -> AnyProgram:
+        """Wait for its exit, and end in the same way."""
+        return ReservedSignal(exit_signal(self._run)).bind(self._end_as)
+
+    def _end_as(self, outcome: Succeeded[Any] | FailedWith[Any] | Died | None) -> AnyProgram:
+        self._has_ended = True
+        if outcome is None:  # the parent was restarted, and this child keeps its id
+            return _child(self._call, None)
+        if isinstance(outcome, Succeeded):
+            return Pure(outcome.value)
+        if isinstance(outcome, FailedWith):
+            return Fail(outcome.error)
+        raise outcome.defect
+
+    def finish(self) -> AnyProgram:
+        """Cancel it and wait for its exit, unless that has come."""
+        if self._has_ended:
+            return Pure(None)
+        return CancelRun(self._run).then(ReservedSignal(exit_signal(self._run)))
+
+
+@final
+class _TakenTicket:
+    """A ticket, as the program of its run sees it."""
+
+    def __init__(self, limit: Limit, program: AnyProgram, stored: list[Any]) -> None:
+        self._limit = limit
+        self._program = program
+        self._ticket = Ticket(*stored)
+        self._was_used = False
+
+    def use(self) -> AnyProgram:
+        """Wait until it has a permit whose rest has ended, and run the program."""
+        if self._ticket.usable_at is not None:
+            return self._use_from(self._ticket.usable_at)
+        signal = ReservedSignal(permit_signal(self._limit.name, self._ticket.id))
+        return signal.bind(self._use_from)
+
+    def _use_from(self, usable_at: float | None) -> AnyProgram:
+        if usable_at is None:  # the run was restarted, and this ticket is in no line any more
+            return _holding(self._limit, self._program)
+        return free_now().bind(partial(_sleep_until, usable_at)).bind(self._begin_use)
+
+    def _begin_use(self, _result: object) -> AnyProgram:
+        self._was_used = True
+        return self._program
+
+    def give_back(self) -> AnyProgram:
+        """Leave the line, or return the permit."""
+        limit = self._limit
+        return ReturnPermit(limit.name, limit.size, limit.per, self._ticket.id, self._was_used)
+
+
+def _sleep_until(due: float, now: datetime) -> AnyProgram:
+    seconds = due - now.timestamp()
+    return Sleep(seconds) if seconds > 0 else Pure(None)
+
+
+def _child(call: Block[Any, Any, Any], run: str | None) -> AnyProgram:
+    start = StartRun(call, run, is_awaited=True).map(partial(_StartedChild, call))
+    return Bracket(start, _StartedChild.result, _StartedChild.finish)
+
+
+def _holding(limit: Limit, program: AnyProgram) -> AnyProgram:
+    take = TakePermit(limit.name, limit.size, limit.per).map(partial(_TakenTicket, limit, program))
+    return Bracket(take, _TakenTicket.use, _TakenTicket.give_back)
+
+
+def _run_child(operation: RunChild[Any, Any], fiber: Fiber) -> Any:
+    return in_place(fiber, _child(operation.call, operation.id))
+
+
+def _start_independent(operation: StartIndependent[str], fiber: Fiber) -> Any:
+    start = StartRun(operation.call, operation.id, is_awaited=False)
+    return in_place(fiber, start.uninterruptible())
+
+
+def _within_limit(operation: WithinLimit[Any, Any], fiber: Fiber) -> Any:
+    limit = operation.limit
+    if limit.per:  # a rate counts starts, so its permit is returned before the program runs
+        return in_place(fiber, _holding(limit, Pure(None)).then(operation.source))
+    return in_place(fiber, _holding(limit, operation.source))
+
+
+RUN_PROGRAMS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    RunChild: _run_child,
+    StartIndependent: _start_independent,
+    WithinLimit: _within_limit,
+}
+"""The functions of these operations in the table of a durable run."""

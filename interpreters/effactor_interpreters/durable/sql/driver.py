@@ -1,0 +1,545 @@
+"""`SqlDriver`: one run on SQL. It feeds the machine, stores its events, then performs its steps.
+
+Invariants:
+
+* No step starts before the commit that has its entry.
+* An outcome is fed as soon as its step ends. So it wins against a timer that is due, and the losers
+  of a race are cancelled at once, as under `run_free`.
+* Under `run_free`, a step that never waits gives no timer a turn. So here, a due timer waits until
+  each step has had its first turn. Only after a resume, timers come first.
+* A step at which the run was stuck is repeated with its key. The time of the repair does not count
+  against its timeout, or a retry would have its effect under a new key.
+* A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
+  that it undoes.
+* While the store fails, the driver keeps its outcomes and retries, so a full disk repeats no step.
+* No step starts after the lease of the replica has ended.
+* A run leaves memory only when all that it has done is stored, and no step is in flight.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from collections import deque
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, final
+
+from effactor.errors import RunStuck, RunSuspended
+from effactor_interpreters.durable.engine import (
+    check_open_steps,
+    report_failure,
+    report_unread,
+    take_turns,
+)
+from effactor_interpreters.durable.performer import StepStuck
+from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.durable.sql import children, inbox, journal
+from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.state_machine import Machine
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor_interpreters.durable.engine import Environment
+    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.performer import StepOutcome
+    from effactor_interpreters.durable.sql.engine_steps import EngineSteps
+    from effactor_interpreters.durable.sql.inbox import Arrival, InboxItem
+    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.ownership import Claim
+    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.timers import RunTimer
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
+
+A = TypeVar("A")
+
+CLOCK_ERROR: Final = 1e-5
+"""Seconds by which times may differ: the clock has whole microseconds, and floats are not exact."""
+_MAX_TIMER_DELAYS: Final = 100  # commits of steps that never wait, for which a due timer waits
+_ITEMS_PER_COMMIT: Final = 200
+_POLLS_PER_CLOCK_CHECK: Final = 8  # a wait for a timer looks at the time of day, which may jump
+
+
+class Evicted(Exception):
+    """A run only waits, and leaves memory.
+
+    Attributes:
+        wake: When to replay it, in seconds since 1970; None if only its inbox can wake it.
+    """
+
+    def __init__(self, wake: float | None) -> None:
+        super().__init__()
+        self.wake: Final = wake
+
+
+class RunHost(Protocol):
+    """The replica, as its drivers see it."""
+
+    @property
+    def lease(self) -> Lease:
+        """Its right to perform steps."""
+        ...
+
+    @property
+    def database(self) -> Database:
+        """Where runs are stored."""
+        ...
+
+    @property
+    def environment(self) -> Environment:
+        """What the runs share."""
+        ...
+
+    @property
+    def engine_steps(self) -> EngineSteps:
+        """Performs the steps of child runs and limits."""
+        ...
+
+    @property
+    def replaying(self) -> asyncio.Lock:
+        """Is held for one slice of a replay."""
+        ...
+
+    def now(self) -> float:
+        """Return the seconds since 1970."""
+        ...
+
+    async def retrying(self, run: str, action: Callable[[], Awaitable[A]]) -> A:
+        """Retry until the database works."""
+        ...
+
+    def is_awaited(self, run: str) -> bool:
+        """Tell whether a caller in this process waits for a run."""
+        ...
+
+    def acquit(self, run: str) -> None:
+        """Learn that a run is not what has crashed earlier processes."""
+
+    def idle_seconds(self, history: int) -> float:
+        """Return for how long a run with so many events and items may wait in memory."""
+        ...
+
+    def wake_time(self, due: float | None) -> float | None:
+        """Return when to replay a run whose next timer is *due* then."""
+        ...
+
+
+@final
+class SqlDriver:
+    """One run while this process owns it.
+
+    Attributes:
+        run: Its id.
+        claim: The run as it was claimed.
+        machine: None until the replay has ended.
+        inbox_count: How many items its inbox is known to have got.
+    """
+
+    def __init__(self, claim: Claim, host: RunHost) -> None:
+        self.run: Final = claim.ownership.run
+        self.claim: Final = claim
+        self.machine: Machine | None = None
+        self.inbox_count: int = claim.inbox_count
+        self._host = host
+        self._environment = host.environment
+        self._changed = asyncio.Event()
+        self._is_leaving = False
+
+        self._generation = claim.generation
+        self._stored_progress = claim.progress
+        self._stored_inbox_read = 0
+        self._is_row_outdated = False  # whether the next commit must update the row of the run
+        self._is_suspect = claim.crashes > 0  # of having crashed its earlier owners
+        self._suspect_steps: list[str] | None = None  # the positions of those that it resumes with
+
+        self._backlog = inbox.Backlog()
+        self._inbox_fed: list[int] = []  # the numbers of fed items, until their commit
+        self._timer_delays = 0
+        self._idle_since: float | None = None  # on the world's clock, while no step is in flight
+        # The position at which the run was stuck. Timers wait for that step, but only for a while.
+        self._repeated_step = _stuck_step(claim.difference)
+        self._repeated_until = 0.0
+        self._tasks: dict[str, asyncio.Task[None]] = {}  # of the open steps, by position
+        self._unstarted: set[str] = set()  # the positions of steps before their first turn
+        self._cancelled: dict[asyncio.Task[None], None] = {}  # that have not ended yet
+        self._error: BaseException | None = None  # that a step's task has met
+
+    # ------------------------------------------------------------ for the replica
+
+    @property
+    def inbox_read(self) -> int:
+        """The number of the latest item of the inbox that the driver has read."""
+        return self._backlog.read_count
+
+    def item_arrived(self, number: int) -> None:
+        """Learn that the inbox has got the item of this number."""
+        if number > self.inbox_count:
+            self.inbox_count = number
+            self._changed.set()
+
+    def leave(self) -> None:
+        """Start no more steps, and suspend the run when those in flight have ended."""
+        self._is_leaving = True
+        self._changed.set()
+
+    async def drive(self, events: list[JournalEvent], *, is_resumed: bool) -> str:
+        """Replay the journal of the run, and drive it to its end; return its encoded exit.
+
+        Raises:
+            Evicted: If the run only waits.
+            LostRun: If this replica must forget the run.
+            RunStuck: If this code cannot continue it. `take_update` has what is not stored yet.
+            RunSuspended: After `leave`.
+        """
+        self._is_row_outdated = is_resumed and self.claim.was_refused
+        while True:
+            machine = await self._replayed(events, is_resumed=is_resumed)
+            await self._run_to_end(machine, is_resumed=is_resumed)
+            if machine.again is None:
+                return await self._end(machine)
+            events = await self._continue_as_new(machine)
+            is_resumed = False
+
+    def take_update(self) -> journal.RunUpdate:
+        """Return what the next commit stores."""
+        machine = self.machine
+        events: list[JournalEvent] = []
+        waits = "[]"
+        progress = None
+        if machine is not None:
+            events = machine.take_events()
+            waits = journal.encode_waits(machine.waits(), machine.unread_names())
+            if machine.progress not in {None, self._stored_progress}:
+                progress = machine.progress
+                self._stored_progress = progress
+        inbox_fed = self._inbox_fed
+        self._inbox_fed = []
+        ownership = self.claim.ownership
+        return journal.RunUpdate(
+            ownership, self._generation, events, waits, inbox_fed, self.inbox_read, progress
+        )
+
+    # ------------------------------------------------------------ from the start to the end
+
+    async def _replayed(self, events: list[JournalEvent], *, is_resumed: bool) -> Machine:
+        self.machine = None
+        machine = Machine(self.run, self._environment, events)
+        slices = machine.replay()
+        try:
+            if is_resumed:
+                await take_turns(slices, self._host.replaying)
+            for _ in slices:
+                await asyncio.sleep(0)
+        except BaseException:
+            machine.close()
+            raise
+        events.clear()  # a run that stays in memory must not keep its history there
+        self.machine = machine
+        return machine
+
+    async def _run_to_end(self, machine: Machine, *, is_resumed: bool) -> None:
+        try:
+            self._hold_timers_for_repeated_step(machine)
+            if is_resumed:  # start no step that a timeout or a cancellation is about to cancel
+                await self._feed_inbox_and_timers(machine, may_fire=True)
+                check_open_steps(machine, self._environment.performer)
+            must_commit = is_resumed  # the stored waits may be those of other code
+            while machine.outcome is None or self._cancelled:
+                if must_commit or machine.has_news:
+                    await self._commit(machine)
+                    must_commit = False
+                await self._wait(machine)
+                if not self._is_leaving:
+                    await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
+                self._raise_if_stopped()
+        finally:
+            await self._stop(machine)
+
+    async def _continue_as_new(self, machine: Machine) -> list[JournalEvent]:
+        call = machine.again
+        assert call is not None
+        update = self.take_update()
+        unread = machine.unread()
+        events = await self._write(
+            lambda: journal.continue_as_new(update, call, unread, self._host.now())
+        )
+        self._generation += 1
+        self._repeated_step = ""
+        self._row_was_updated(update, is_harmless=True)
+        return events
+
+    async def _end(self, machine: Machine) -> str:
+        ending = machine.ending
+        assert ending is not None
+        update = self.take_update()
+        number = machine.next_number
+        unread = [event.key for event in machine.unread() if event.kind == "signal"]
+
+        def end() -> Transaction[tuple[list[str], list[Arrival]]]:
+            now = self._host.now()
+            names = yield from journal.end(update, ending, number, unread, now)
+            return names, (yield from children.tell_parent(self.run, ending.body, now))
+
+        all_unread, at_parent = await self._write(end)
+        self._host.engine_steps.announce(at_parent)
+        report_failure(machine, is_awaited=bool(at_parent) or self._host.is_awaited(self.run))
+        report_unread(self.run, all_unread)
+        return ending.body
+
+    def _raise_if_stopped(self) -> None:
+        if self._error is not None:
+            raise self._error
+
+    # ------------------------------------------------------------ commits
+
+    async def _commit(self, machine: Machine) -> None:
+        """Store the new events, and then start the steps that they have begun."""
+        update = self.take_update()
+        steps = machine.take_steps()
+        if self._suspect_steps is None:
+            self._suspect_steps = [step.position for step in steps]
+        is_harmless = self._is_suspect and not any(map(machine.is_open, self._suspect_steps))
+        changes_row = (
+            self._is_row_outdated
+            or is_harmless
+            or update.progress is not None
+            or update.inbox_read != self._stored_inbox_read
+        )
+        if len(update.events) == 1 and not changes_row and not update.inbox_fed:
+            inbox_count = await self._write(partial(journal.append_one, update), is_one=True)
+        else:
+            inbox_count = await self._write(
+                lambda: journal.append(update, self._host.now(), is_harmless=is_harmless)
+            )
+            self._row_was_updated(update, is_harmless=is_harmless)
+        self.item_arrived(inbox_count)
+        self._idle_since = None
+        if not self._is_leaving:  # a cancellation comes before the new steps
+            await self._feed_inbox_and_timers(machine, may_fire=False)
+        self._raise_if_stopped()
+        if not self._is_leaving:
+            self._start_steps(machine, [step for step in steps if machine.is_open(step.position)])
+
+    def _row_was_updated(self, update: journal.RunUpdate, *, is_harmless: bool) -> None:
+        self._is_row_outdated = False
+        self._stored_inbox_read = update.inbox_read
+        if is_harmless:
+            self._is_suspect = False
+            self._host.acquit(self.run)
+
+    async def _write(self, make: Callable[[], Transaction[A]], *, is_one: bool = False) -> A:
+        # If the first attempt was stored, the second one raises `LostRun`, and the run is replayed.
+        write = partial(
+            self._host.database.write, make, is_one_statement=is_one, is_repeatable=True
+        )
+        return await self._host.retrying(self.run, write)
+
+    # ------------------------------------------------------------ the inbox and the timers
+
+    async def _wait(self, machine: Machine) -> None:
+        """Wait for a step, a timer or the inbox, unless there is something to do."""
+        self._changed.clear()
+        if machine.has_news or self._error is not None:
+            return
+        if machine.outcome is not None:
+            if self._cancelled:
+                await self._changed.wait()
+        elif self._is_leaving:
+            if not self._tasks:
+                raise RunSuspended(self.run)
+            await self._changed.wait()
+        elif not self._has_items(machine):
+            await self._wait_for_change(machine)
+
+    async def _wait_for_change(self, machine: Machine) -> None:
+        seconds = self._seconds_to_timer(machine)
+        if seconds <= 0 and self._unstarted:
+            seconds = math.inf
+        elif seconds > CLOCK_ERROR and not self._tasks and not self._cancelled:
+            seconds_in_memory = self._seconds_in_memory(machine)
+            if seconds_in_memory <= CLOCK_ERROR:
+                raise Evicted(self._host.wake_time(machine.timers.next_due()))
+            seconds = min(seconds, seconds_in_memory)
+        if seconds < math.inf:
+            seconds = min(seconds, self._host.database.poll_interval * _POLLS_PER_CLOCK_CHECK)
+        world = self._environment.system.world
+        await wait_for_event(self._changed, seconds, world, f"timer of the run {self.run}")
+
+    def _seconds_in_memory(self, machine: Machine) -> float:
+        """Return for how much longer a run without steps in flight stays in memory."""
+        now = self._environment.system.world.clock()
+        if self._idle_since is None:
+            self._idle_since = now
+        history = machine.next_number + len(self._backlog)
+        return self._idle_since + self._host.idle_seconds(history) - now
+
+    def _hold_timers_for_repeated_step(self, machine: Machine) -> None:
+        """Give the step at which the run was stuck the length of its timeout once more."""
+        lengths = [timer.seconds for timer in machine.timers if timer.is_timeout]
+        if lengths and machine.is_open(self._repeated_step):
+            self._repeated_until = self._host.now() + min(lengths)
+        else:
+            self._repeated_step = ""
+
+    def _seconds_to_timer(self, machine: Machine) -> float:
+        due = machine.timers.next_due()
+        if due is None:
+            return math.inf
+        if machine.is_open(self._repeated_step):
+            due = max(due, self._repeated_until)
+        return due - self._host.now()
+
+    def _may_fire(self, machine: Machine) -> bool:
+        """Tell whether due timers fire now, or wait for steps that have not had their turn."""
+        if self._seconds_to_timer(machine) > CLOCK_ERROR:
+            self._timer_delays = 0
+            return False
+        if not self._unstarted and not machine.has_new_steps:
+            return True
+        if machine.has_new_steps:
+            self._timer_delays += 1
+        return self._timer_delays > _MAX_TIMER_DELAYS
+
+    def _has_items(self, machine: Machine) -> bool:
+        """Tell whether the inbox has items to read, or to feed."""
+        if self.inbox_count > self.inbox_read:
+            return True
+        return self._backlog.first(machine.count_unread) is not None
+
+    async def _feed_inbox_and_timers(self, machine: Machine, *, may_fire: bool) -> None:
+        """Feed the items of the inbox, each after the timers that were due before it."""
+        looked_at = self._host.now()
+        has_due_timer = may_fire and self._seconds_to_timer(machine) <= CLOCK_ERROR
+        if machine.outcome is not None or not (has_due_timer or self._has_items(machine)):
+            return
+        # Also for a timer alone: another process may have stored a signal in time.
+        if has_due_timer or self.inbox_count > self.inbox_read:
+            await self._read_inbox()
+        due: deque[RunTimer] = deque()
+        if self._seconds_to_timer(machine) <= CLOCK_ERROR:
+            due += machine.timers.due_by(looked_at + CLOCK_ERROR)
+        while machine.outcome is None and len(self._inbox_fed) < _ITEMS_PER_COMMIT:
+            item = self._backlog.first(machine.count_unread)
+            is_timer_next = bool(due) and (may_fire if item is None else due[0].due < item.at)
+            if is_timer_next:
+                self._fire(machine, due.popleft())
+            elif item is not None:
+                self._feed_item(machine, item)
+            else:
+                break
+        self._cancel_steps(machine.take_cancelled())
+
+    async def _read_inbox(self) -> None:
+        known_count = self.inbox_count
+        read = partial(inbox.read_items, self.run, self.inbox_read)
+        items = await self._host.retrying(self.run, partial(self._host.database.read, read))
+        self._raise_if_stopped()
+        self._backlog.add(items)
+        # Items that are missing were fed before this claim.
+        self._backlog.read_count = max(self._backlog.read_count, known_count)
+        self.inbox_count = max(self.inbox_count, self.inbox_read)
+
+    def _feed_item(self, machine: Machine, item: InboxItem) -> None:
+        self._backlog.remove(item)
+        self._inbox_fed.append(item.number)
+        if item.kind == "signal":
+            machine.signal(item.key, item.body, self._host.now())
+        else:
+            machine.cancel(self._host.now())
+
+    def _fire(self, machine: Machine, timer: RunTimer) -> None:
+        # The event's time is now: a timeout that follows from it must not begin in the past.
+        machine.fire(timer, max(self._host.now(), timer.due))
+
+    # ------------------------------------------------------------ steps
+
+    def _start_steps(self, machine: Machine, steps: list[DurableStep]) -> None:
+        # All steps wait for one future. If each waited for each cancelled step, cancelling a wide
+        # run would take minutes.
+        cancelled_steps: asyncio.Future[Any] | None = None
+        if steps and self._cancelled:
+            cancelled_steps = asyncio.gather(*self._cancelled, return_exceptions=True)
+        for step in steps:
+            work = self._perform(machine, step, cancelled_steps)
+            self._tasks[step.position] = asyncio.create_task(work, context=machine.context.copy())
+            self._unstarted.add(step.position)
+
+    async def _perform(
+        self, machine: Machine, step: DurableStep, cancelled_steps: asyncio.Future[Any] | None
+    ) -> None:
+        self._unstarted.discard(step.position)
+        if not self._unstarted and self._seconds_to_timer(machine) <= CLOCK_ERROR:
+            self._changed.set()  # the driver continues when this step has ended, or waits
+        try:
+            if cancelled_steps is not None:
+                await asyncio.wait([cancelled_steps])
+            if not self._is_leaving:
+                for observer in self._environment.observers:
+                    observer.performs(step)
+                outcome = await self._host.retrying(self.run, partial(self._attempt, step))
+                if self._tasks.pop(step.position, None) is not None:
+                    machine.complete(step.position, outcome, self._host.now())
+                    self._cancel_steps(machine.take_cancelled())
+        except StepStuck as stuck:
+            if step.position in self._tasks:
+                self._stop_with(RunStuck(self.run, str(stuck), step.position))
+        except asyncio.CancelledError:
+            if step.position in self._tasks and not self._is_leaving:  # the system or loop closes
+                self._stop_with(RunSuspended(self.run))
+            raise
+        except GeneratorExit:
+            task = self._tasks.get(step.position)
+            if task is None or task is not asyncio.current_task(task.get_loop()):
+                raise  # Python closes this coroutine
+            reason = f"the step `{step.text}` has raised GeneratorExit; raise another exception"
+            self._stop_with(RunStuck(self.run, reason))
+        except Exception as error:
+            self._stop_with(error)
+        finally:
+            self._tasks.pop(step.position, None)
+            self._changed.set()
+
+    async def _attempt(self, step: DurableStep) -> StepOutcome:
+        if not self._host.lease.is_valid():
+            # This process was paused or cut off, and another one may have the run by now.
+            await asyncio.Event().wait()  # until the replica cancels its runs
+        if isinstance(step.operation, EngineStep):
+            return await self._host.engine_steps.perform(step, self.claim.ownership)
+        return await self._environment.performer.perform(step)
+
+    def _stop_with(self, error: BaseException) -> None:
+        """Cancel all steps at once, and let the driver raise."""
+        if self._error is None:
+            self._error = error
+        self._cancel_steps(list(self._tasks))
+
+    def _cancel_steps(self, positions: list[str]) -> None:
+        for position in positions:
+            self._unstarted.discard(position)
+            task = self._tasks.pop(position, None)
+            if task is not None and task is not asyncio.current_task():
+                task.cancel()
+                self._cancelled[task] = None
+                task.add_done_callback(self._cancelled_step_ended)
+
+    def _cancelled_step_ended(self, task: asyncio.Task[None]) -> None:
+        del self._cancelled[task]
+        self._changed.set()
+
+    async def _stop(self, machine: Machine) -> None:
+        self._cancel_steps(list(self._tasks))
+        machine.close()
+        if self._cancelled:
+            await asyncio.wait(list(self._cancelled))
+
+
+def _stuck_step(difference: str) -> str:
+    """Return the position of a step whose own outcome has made the run stuck; or nothing."""
+    if not difference:
+        return ""
+    fields: dict[str, str] = json.loads(difference)
+    if fields["stored"]:  # the code differs from the journal, so no step is at fault
+        return ""
+    return fields["position"]

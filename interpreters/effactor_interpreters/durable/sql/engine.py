@@ -1,0 +1,415 @@
+"""`SqlEngine`: the runs of one database. While it is open, it is a replica, or waits to be one."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, final
+
+from effactor._quoting import quoted
+from effactor.errors import RunSuspended, StoreFailed
+from effactor.programs._exits import Interrupted
+from effactor_interpreters.durable import permits
+from effactor_interpreters.durable.engine import RunSnapshot, not_failed
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.sql import (
+    children,
+    commands,
+    inbox,
+    journal,
+    ownership,
+    statuses,
+)
+from effactor_interpreters.durable.sql.engine_steps import end_by_force
+from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.durable.sql.ownership import DUE, ENDED
+from effactor_interpreters.durable.sql.polling import Poller
+from effactor_interpreters.durable.sql.replica import RETRY_PAUSE, Replica
+from effactor_interpreters.durable.sql.results import Results
+from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.storage.postgres import PostgresDatabase
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Generator
+    from contextvars import Context
+
+    from effactor_interpreters.durable.engine import (
+        Environment,
+        RunFilter,
+        RunStatus,
+        StartedRun,
+    )
+    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.sql.inbox import InboxItem, InboxKind
+    from effactor_interpreters.durable.sql.journal import Page
+    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.statuses import Relatives
+    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+    from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.transactions import Transaction
+
+A = TypeVar("A")
+
+_NAME_LENGTH: Final = 12  # characters of the name of a replica
+
+
+@final
+class SqlEngine:
+    """The `Engine` on SQLite and Postgres.
+
+    Attributes:
+        database: Its tables.
+        replica: This process under its present lease; None while it has none.
+    """
+
+    def __init__(
+        self, environment: Environment, store: Store, new_lease: Callable[[str], Lease]
+    ) -> None:
+        """Use the database of a *store*. *new_lease* makes the lease for a replica's name."""
+        self.database: Final = store.database
+        self.replica: Replica | None = None
+        self._environment = environment
+        self._world = environment.system.world
+        self._default_store = store
+        self._new_lease = new_lease
+        # Of the context of its starter, a run has only the variables that the system carries.
+        self._context = environment.system.new_context()
+        self._results = Results(self.database, environment.system, self._is_in_memory)
+        self._actors: Store | None = None  # that the steps reach, while it is open
+        self._serving: asyncio.Task[None] | None = None  # from `open` until `close`
+        self._is_suspended = False  # from `suspend` until `close`
+        self._tasks: dict[asyncio.Task[Any], None] = {}
+        self._has_warned = False  # that no process performs runs
+
+    @property
+    def default_store(self) -> Store:
+        """The same database, so that actors and runs share their commits and their leases."""
+        return self._default_store
+
+    def now(self) -> float:
+        """Return the seconds since 1970."""
+        return self._world.now().timestamp()
+
+    def machines(self) -> list[Machine]:
+        """List the runs that are in memory."""
+        replica = self.replica
+        return [] if replica is None else replica.machines()
+
+    def _is_in_memory(self, run: str) -> bool:
+        return self.replica is not None and run in self.replica
+
+    def _spawn(self, work: Coroutine[Any, Any, A]) -> asyncio.Task[A]:
+        task = asyncio.create_task(work, context=self._context.copy())
+        self._tasks[task] = None
+        task.add_done_callback(self._tasks.pop)
+        return task
+
+    # ------------------------------------------------------------ joining and leaving
+
+    async def open(self, actors: Store | None) -> None:
+        """Become a replica. On a file that another process owns, become one when that has ended."""
+        await self._cancel_tasks()  # what remains if leaving was cancelled
+        await self.database.start()
+        self._actors = actors
+        self._is_suspended = False
+        if not await self._join():
+            text = "another process performs the runs of %s; this one takes over when it ends"
+            LOG.info(text, self.database.path)
+        self._serving = self._spawn(self._serve())
+
+    async def _join(self) -> bool:
+        lease = self._new_lease(self._world.identity()[:_NAME_LENGTH])
+        if not await lease.take():
+            return False
+        self.replica = Replica(
+            lease, self.database, self._environment, self._results, self._context
+        )
+        if self._actors is not None:
+            self._actors.fences.append(self.replica)
+        return True
+
+    async def _serve(self) -> None:
+        """Be a replica under one lease after the other."""
+        while True:
+            if self.replica is None:
+                await self._wait_to_join()
+            assert self.replica is not None
+            await self.replica.serve()
+            if self._is_suspended:
+                return
+            text = "this replica of %s has lost its lease; its runs resume here or elsewhere"
+            LOG.warning(text, self.database.path)
+            await self._leave(is_orderly=False)
+
+    async def _wait_to_join(self) -> None:
+        has_failed = False
+        with Poller(self.database, DUE, self._world) as poller:
+            while True:
+                try:
+                    if not self._is_suspended and await self._join():
+                        return
+                except StoreFailed as error:
+                    if not has_failed:
+                        LOG.error("this process performs no runs, and tries to join: %s", error)
+                    has_failed = True
+                    await asyncio.sleep(RETRY_PAUSE)
+                else:
+                    await poller.wait()
+
+    async def _leave(self, *, is_orderly: bool) -> None:
+        """Free the runs of a replica that has been interrupted, when its steps have ended."""
+        assert self.replica is not None
+        name = self.replica.lease.name
+        await self.replica.wait_until_stopped()
+        with suppress(StoreFailed):  # then others free them when the lease has ended
+            await self.database.write(
+                lambda: ownership.leave(name, self.now(), is_orderly=is_orderly)
+            )
+        self._release_lease()
+
+    def _release_lease(self) -> None:
+        replica = self.replica
+        if replica is None:
+            return
+        self.replica = None
+        if self._actors is not None:
+            self._actors.fences.remove(replica)
+        replica.lease.end()
+        replica.lease.release()
+        self.database.hints.send(DUE)
+        self.database.hints.send(ENDED)
+
+    async def suspend(self, grace_period: float) -> None:
+        """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
+        self._is_suspended = True
+        for run in self._results.runs():
+            if not self._is_in_memory(run):
+                self._results.fail(run, RunSuspended(run))
+        try:
+            if self.replica is not None:
+                await self.replica.finish_steps(grace_period)
+        finally:
+            self.interrupt()
+
+    def interrupt(self) -> None:
+        """Start no more steps, and cancel those in flight now."""
+        self._is_suspended = True
+        if self.replica is not None:
+            self.replica.interrupt()
+        for run in self._results.runs():
+            self._results.fail(run, RunSuspended(run))
+
+    async def _cancel_tasks(self) -> None:
+        tasks = list(self._tasks)
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
+
+    async def close(self, *, is_orderly: bool) -> None:
+        """Hand the runs over to other processes."""
+        try:
+            self.interrupt()
+            await self._cancel_tasks()
+            if self.replica is not None:
+                await self._leave(is_orderly=is_orderly)
+        finally:
+            self._serving = None
+            self._is_suspended = False
+            self._release_lease()
+        if self._environment.system.closing:
+            await self.database.close()
+
+    # ------------------------------------------------------------ starting and waiting
+
+    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
+        """Start a run, unless this id has one. With a *connection*, in the caller's transaction."""
+        if connection is not None and isinstance(self.database, PostgresDatabase):
+            # It does not wake an old run: the caller's transaction would keep that locked.
+            create = commands.create(run, call, self.now())
+            user_connection = cast("AsyncpgConnection", connection)
+            return (await self.database.write_within(user_connection, create)).run
+        context = self._context.copy()
+        for variable, value in self._environment.system.carrier.capture().items():
+            context.run(variable.set, value)
+        # In a task of its own: a caller that is cancelled must not leave a run without a driver.
+        creating = self._spawn(self._create(run, call, context))
+        creating.add_done_callback(_retrieve_error)
+        await asyncio.wait([creating])
+        if creating.cancelled():
+            raise RunSuspended(run)
+        return creating.result()
+
+    async def _create(self, run: str, call: ProgramCall, context: Context) -> StartedRun:
+        if self.replica is not None:
+            started = await self.replica.create(run, call, context)
+            if started is not None:
+                return started
+        creation = await self.database.write(
+            lambda: commands.create_or_wake(run, call, self.now(), None), is_repeatable=True
+        )
+        self.database.hints.send(DUE)
+        return creation.run
+
+    async def result(self, run: str) -> str:
+        """Wait for the encoded exit of a run."""
+        with self._naming_unknown_runs():
+            if not self._is_in_memory(run):
+                outcome = await self._outcome(run)
+                if outcome.exit_body is not None:
+                    return outcome.exit_body
+                if outcome.error is not None:
+                    raise outcome.error
+                await self._prepare_to_wait(run)
+            if self._is_suspended and not self._is_in_memory(run):
+                raise RunSuspended(run)
+            return await self._results.wait(run)
+
+    async def _outcome(self, run: str) -> statuses.RunOutcome:
+        outcomes = await self.database.read(partial(statuses.outcomes, [run]))
+        if run not in outcomes:
+            raise UnknownRun(run)
+        return outcomes[run]
+
+    async def _prepare_to_wait(self, run: str) -> None:
+        """See to it that a caller does not wait in silence for what cannot happen."""
+        if self._serving is not None:
+            # A replay shows at once whether the code still fits the run.
+            wake_up = partial(ownership.wake_up, run, self.now())
+            if await self.database.write(wake_up, is_one_statement=True, is_repeatable=True):
+                self.database.hints.send(DUE)
+        elif not self._has_warned and not await self.database.read(ownership.has_replicas):
+            self._has_warned = True
+            text = 'the run %s waits until a process enters a Durable of %s with "async with"'
+            LOG.warning(text, quoted(run), self.database.path)
+
+    # ------------------------------------------------------------ changing runs
+
+    async def restart(self, run: str, at: int | None) -> None:
+        """Continue a failed run."""
+        page = await self.events(run)
+        end = page.events[-1] if page.events else None
+        if end is None or end.kind != "end" or end.key != "failed":
+            raise not_failed(run, (await self.status(run)).state)
+        plan = plan_restart(run, page.events, at, seed=self._world.identity(), now=self.now())
+
+        def restart() -> Transaction[None]:
+            rejoined = yield from children.rejoin(run, plan)
+            yield from commands.restart(run, rejoined, page.generation, self.now())
+
+        await self.database.write(restart)
+        self.database.hints.send(DUE)
+
+    async def signal(self, run: str, name: str, body: str, key: str | None = None) -> bool:
+        """Store a signal; return False if the run has ended without it."""
+        return await self._send(run, "signal", name, body, key)
+
+    async def cancel(self, run: str) -> bool:
+        """Store a cancellation; return False if the run has ended."""
+        return await self._send(run, "cancel", "", "", None)
+
+    async def _send(self, run: str, kind: InboxKind, name: str, body: str, key: str | None) -> bool:
+        with self._naming_unknown_runs():
+            delivery = await self.database.write(
+                lambda: inbox.deliver(run, kind, name, body, key, self.now()),
+                is_repeatable=kind == "cancel" or key is not None,
+            )
+        number = delivery.number
+        if number is not None and not (self.replica and self.replica.item_arrived(run, number)):
+            self.database.hints.send(DUE)
+        return delivery.is_stored
+
+    async def abandon(self, run: str) -> bool:
+        """End a run as cancelled if it is stuck; return whether it was."""
+        values = self._environment.programs.values
+        ending = Ending("cancelled", "", values.dumps_exit(Interrupted()))
+        with self._naming_unknown_runs():
+            was_stuck = await self.database.write(
+                lambda: end_by_force(run, ending, values, self.now())
+            )
+        self.database.hints.send(DUE)
+        self.database.hints.send(ENDED)
+        return was_stuck
+
+    async def prune(self, seconds: float, store: Store | None) -> int:
+        """Delete old ended runs, and old replies in *store*; return the number of runs.
+
+        It takes many transactions, so that runs and other processes continue meanwhile.
+        """
+        before = self.now() - seconds
+        count = 0
+        while deleted := await self.database.write(partial(commands.prune_some, before)):
+            count += deleted
+        while await self.database.write(partial(permits.forget_idle, self.now())):
+            pass
+        until = await self.database.read(partial(commands.replies_needed_after, before))
+        while store is not None and await store.prune(until):
+            pass
+        return count
+
+    # ------------------------------------------------------------ reading runs
+
+    async def status(self, run: str) -> RunStatus:
+        """Return the status of a run."""
+        values = self._environment.programs.values
+        with self._naming_unknown_runs():
+            return await self.database.read(partial(statuses.status, run, values))
+
+    async def statuses(self, selection: RunFilter) -> list[RunStatus]:
+        """Return the status of each selected run."""
+        values = self._environment.programs.values
+        return await self.database.read(partial(statuses.statuses, selection, values))
+
+    async def relatives(self, run: str) -> Relatives:
+        """Read the parent and the children of a run."""
+        return await self.database.read(partial(statuses.relatives, run))
+
+    async def counts(self) -> dict[str, int]:
+        """Count the runs in each state."""
+        return await self.database.read(statuses.counts)
+
+    async def unfinished_ids(self) -> list[str]:
+        """List the runs that are running or stuck; the oldest first."""
+        return await self.database.read(statuses.unfinished_ids)
+
+    async def events(self, run: str) -> Page:
+        """Read the journal of a run."""
+        with self._naming_unknown_runs():
+            return await journal.read_events(self.database, run)
+
+    async def inbox(self, run: str) -> list[InboxItem]:
+        """Read the inbox of a run, the oldest item first."""
+        return await self.database.read(partial(inbox.read_items, run))
+
+    async def exit_body(self, run: str) -> str | None:
+        """Return the encoded exit of a run; None if it has not ended."""
+        with self._naming_unknown_runs():
+            return (await self._outcome(run)).exit_body
+
+    async def snapshot(self, run: str) -> RunSnapshot | None:
+        """Read a run; None if it has ended."""
+        # The inbox first: a signal that the owner takes meanwhile is then among the events.
+        signals = [item.body for item in await self.inbox(run) if item.kind == "signal"]
+        events = (await self.events(run)).events
+        if events and events[-1].kind == "end":
+            return None
+        return RunSnapshot(events, signals)
+
+    @contextmanager
+    def _naming_unknown_runs(self) -> Generator[None]:
+        try:
+            yield
+        except UnknownRun as unknown:
+            raise LookupError(
+                f"{self.database.path} has no run with the id {quoted(unknown.args[0])}; start it "
+                'first, or list the ids with "effactor runs list"'
+            ) from None
+
+
+def _retrieve_error(task: asyncio.Task[Any]) -> None:
+    """Keep asyncio from logging the error of a start whose caller has left."""
+    if not task.cancelled():
+        task.exception()

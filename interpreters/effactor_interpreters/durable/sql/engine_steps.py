@@ -1,0 +1,251 @@
+"""`EngineSteps`: performs the four steps of `run_steps` on SQL, for all runs of one replica.
+
+The steps of one limit, and those by which one parent starts and cancels runs, wait in one line. The
+first in line performs several in one transaction. So thousands of them use one connection and few
+commits, and do not keep other runs from the database while they wait for one row.
+
+Invariants:
+
+* Each step first checks that its replica owns its run, and the run gets no other owner before the
+  commit. Without that, a paused replica would take a permit that nobody returns.
+* That check does not keep others from sending to the run. So a step that waits for a limit never
+  blocks the holder of the limit, who may be serving another ticket of the same run.
+* A transaction locks its limit first, and sends its signals last, so that two do not wait for
+  each other. A deadlock that remains, as with a forced end, is ended by Postgres, and the
+  transaction is repeated.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
+
+from effactor.coordination._limit import two_sizes
+from effactor_interpreters.durable import permits
+from effactor_interpreters.durable.run_steps import (
+    CancelRun,
+    PermitStep,
+    ReturnPermit,
+    StartRun,
+    died,
+    id_exists,
+    permit_body,
+    permit_signal,
+    run_to_start,
+    succeeded,
+    taken,
+)
+from effactor_interpreters.durable.sql import children, commands, inbox
+from effactor_interpreters.durable.sql.children import ChildStart
+from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.ownership import DUE, LostRun, Ownership
+from effactor_interpreters.storage.transactions import execute_many
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from effactor_interpreters.durable.performer import StepOutcome
+    from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.durable.sql.inbox import Arrival
+    from effactor_interpreters.durable.state_machine import Ending
+    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
+    from effactor_interpreters.storage.values import Values
+
+_STEPS_PER_COMMIT: Final = 50
+# Claims, takeovers and forced ends lock the row for an update, and so they skip it or wait.
+_CHECK_OWNER: Final = """
+    SELECT id, owner, epoch FROM effactor_runs WHERE id = $1 {FOR_KEY_SHARE}
+"""
+
+
+class StepHost(Protocol):
+    """The replica, as these steps see it."""
+
+    @property
+    def database(self) -> Database:
+        """Where runs are stored."""
+        ...
+
+    def now(self) -> float:
+        """Return the seconds since 1970."""
+        ...
+
+    def item_arrived(self, run: str, number: int) -> bool:
+        """Learn of an item in the inbox of a run; return whether that run is in memory here."""
+        ...
+
+
+@dataclass(slots=True, eq=False)
+class _QueuedStep:
+    step: DurableStep
+    ownership: Ownership
+    start: ChildStart | None  # if it is a `StartRun`
+    is_done: bool = False
+    outcome: StepOutcome | None = None  # stays None if the replica has lost the run
+
+
+@dataclass(slots=True)
+class _StepLine:
+    turn: asyncio.Lock = field(default_factory=asyncio.Lock)
+    steps: dict[_QueuedStep, None] = field(default_factory=dict[_QueuedStep, None])  # not done
+    users: int = 0
+
+
+class _CommittedSteps(NamedTuple):
+    outcomes: dict[str, StepOutcome]  # by the key of the step
+    arrivals: list[Arrival]
+    owners: frozenset[Ownership] = frozenset()  # those that still count
+
+
+@final
+class EngineSteps:
+    """The lines of one replica."""
+
+    def __init__(self, host: StepHost, programs: Programs) -> None:
+        self._host = host
+        self._programs = programs
+        self._values = programs.values
+        self._lines: dict[str, _StepLine] = {}
+
+    async def perform(self, step: DurableStep, ownership: Ownership) -> StepOutcome:
+        """Perform a step whose operation is an `EngineStep`.
+
+        Raises:
+            LostRun: If the run has another owner. The step has had no effect.
+            StepStuck: If it starts a program that this code cannot start.
+            StoreFailed: If it is to be performed again.
+        """
+        operation = step.operation
+        start = None
+        if isinstance(operation, StartRun):
+            new = run_to_start(step, self._programs)
+            start = ChildStart(new, ownership.run, step.key, operation.is_awaited)
+        name = f"run {ownership.run}"
+        if isinstance(operation, PermitStep):
+            name = f"limit {operation.limit_name}"
+        queued = _QueuedStep(step, ownership, start)
+        await self._wait_in_line(name, queued)
+        if queued.outcome is None:
+            raise LostRun(ownership.run)
+        return queued.outcome
+
+    def announce(self, arrivals: Iterable[Arrival]) -> None:
+        """Tell the owners of runs, or those who may claim them, of items that were committed."""
+        elsewhere = [arrival for arrival in arrivals if not self._host.item_arrived(*arrival)]
+        if elsewhere:
+            self._host.database.hints.send(DUE)
+
+    # ------------------------------------------------------------ the lines
+
+    async def _wait_in_line(self, name: str, queued: _QueuedStep) -> None:
+        line = self._lines.setdefault(name, _StepLine())
+        line.steps[queued] = None
+        line.users += 1
+        try:
+            async with line.turn:
+                while not queued.is_done:
+                    await self._commit_first_steps(line)
+        finally:
+            line.steps.pop(queued, None)
+            line.users -= 1
+            if not line.users:
+                del self._lines[name]
+
+    async def _commit_first_steps(self, line: _StepLine) -> None:
+        steps = list(islice(line.steps, _STEPS_PER_COMMIT))
+        database = self._host.database
+        try:
+            committed = await database.write(partial(self._perform_all, steps), is_repeatable=True)
+        except BaseException:
+            database.hints.send(DUE)  # it may be stored, and its repetition would announce nothing
+            raise
+        for queued in steps:
+            line.steps.pop(queued, None)
+            queued.is_done = True
+            if queued.ownership in committed.owners:
+                queued.outcome = committed.outcomes[queued.step.key]
+        self.announce(committed.arrivals)
+        if any(queued.start is not None for queued in steps):
+            database.hints.send(DUE)
+
+    # ------------------------------------------------------------ the transactions
+
+    def _perform_all(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
+        runs = dict.fromkeys((queued.ownership.run,) for queued in steps)
+        rows = yield from execute_many(_CHECK_OWNER, list(runs))
+        owners = frozenset(Ownership(*row) for row in rows)
+        owned = [queued for queued in steps if queued.ownership in owners]
+        if owned and isinstance(owned[0].step.operation, PermitStep):
+            committed = yield from self._take_and_return(owned)
+        else:
+            committed = yield from self._start_and_cancel(owned)
+        return committed._replace(owners=owners)
+
+    def _start_and_cancel(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
+        now = self._host.now()
+        outcomes: dict[str, StepOutcome] = {}
+        starts = [queued.start for queued in steps if queued.start is not None]
+        have_started = yield from children.start_all(starts, now)
+        for start in starts:
+            if start.is_awaited and start.step not in have_started:
+                outcomes[start.step] = died(self._values, id_exists(start.new.id))
+            else:
+                outcomes[start.step] = succeeded(self._values, start.new.id)
+        to_cancel: list[str] = []
+        for queued in steps:
+            if isinstance(queued.step.operation, CancelRun):
+                to_cancel.append(queued.step.operation.child)
+                outcomes[queued.step.key] = succeeded(self._values, None)
+        arrivals = yield from children.cancel(to_cancel, now)
+        return _CommittedSteps(outcomes, arrivals)
+
+    def _take_and_return(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
+        now = self._host.now()
+        values = self._values
+        takes: list[permits.PermitRequest] = []
+        returns: list[permits.PermitReturn] = []
+        for queued in steps:
+            operation = queued.step.operation
+            assert isinstance(operation, PermitStep)
+            run, owner, _epoch = queued.ownership
+            request = permits.PermitRequest(operation.limit, run, queued.step.key, owner, now)
+            if isinstance(operation, ReturnPermit):
+                returns.append(permits.PermitReturn(request, operation.ticket, operation.was_used))
+            else:
+                takes.append(request)
+        changes = yield from permits.change(takes, returns)
+        outcomes = {returned.request.key: succeeded(values, None) for returned in returns}
+        for request in takes:
+            in_use = changes.conflicts.get(request.key)
+            if in_use is None:
+                outcomes[request.key] = taken(values, request.key, changes.usable_at[request.key])
+            else:
+                outcomes[request.key] = died(values, two_sizes(request.limit, in_use))
+        arrivals = yield from _send_permits(changes.grants, values, now)
+        return _CommittedSteps(outcomes, arrivals)
+
+
+def end_by_force(run: str, ending: Ending, values: Values, now: float) -> Transaction[bool]:
+    """End a run if it is stuck, and do what its finalizers would; return whether it was stuck."""
+    if not (yield from commands.abandon(run, ending, now)):
+        return False
+    grants = yield from permits.give_back_all(run, now)
+    yield from _send_permits(grants, values, now)
+    yield from children.cancel_all(run, now)
+    yield from children.tell_parent(run, ending.body, now)
+    return True
+
+
+def _send_permits(
+    grants: list[permits.Grant], values: Values, now: float
+) -> Transaction[list[Arrival]]:
+    items = [
+        NewItem(run, "signal", permit_signal(name, ticket), permit_body(values, usable_at))
+        for run, name, ticket, usable_at in grants
+    ]
+    return (yield from inbox.send_all(items, now))

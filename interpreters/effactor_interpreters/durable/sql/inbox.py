@@ -1,0 +1,203 @@
+"""The inbox of a run: signals and cancellations that are not among its events yet.
+
+An item has the time at which it was stored. The owner feeds the items to the program in the order
+of time with its due timers, and deletes them in the commit that stores their events. So a signal
+wins against a timeout exactly if it was stored before that was due, however late the run resumes.
+
+A program holds only `UNREAD_LIMIT` unread signals of each name, and the others stay in the inbox.
+`Again` copies the unread ones, so without a limit each signal of a backlog would cost as much as
+the whole backlog.
+
+Invariant: the items of a run are numbered in the order of their commits, without gaps.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
+
+from effactor.programs._signals import is_reserved
+from effactor_interpreters.storage.transactions import as_key, execute, execute_many
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+InboxKind = Literal["signal", "cancel"]
+
+UNREAD_LIMIT: Final = 16
+_PAGE: Final = 1000  # items
+
+# Forgetting refusals and crashes lets an operator retry a run that is stuck, by any signal. The
+# exit of a child or a permit says nothing about a repair, so it keeps the crashes ($3).
+_COUNT_ITEM: Final = """
+    UPDATE effactor_runs SET inbox_count = inbox_count + 1, refused_by = '',
+        crashes = CASE WHEN $3 THEN crashes ELSE 0 END,
+        strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
+        wake = CASE WHEN owner IS NOT NULL OR wake < $2 THEN wake ELSE $2 END
+    WHERE id = $1 AND state IN ('running', 'stuck')
+    RETURNING id, inbox_count
+"""
+_INSERT_ITEM: Final = """
+    INSERT INTO effactor_inbox (run, n, at, kind, key, body) VALUES ($1, $2, $3, $4, $5, $6)
+"""
+_READ_ITEMS: Final = """
+    SELECT n, at, kind, key, body FROM effactor_inbox WHERE run = $1 AND n > $2 ORDER BY n LIMIT $3
+"""
+
+
+class UnknownRun(LookupError):
+    """No run has this id."""
+
+
+class InboxItem(NamedTuple):
+    """A signal or a cancellation.
+
+    Attributes:
+        number: It grows with each item of the run, from 1.
+        at: When it was stored, in seconds since 1970.
+        kind: Which of the two it is.
+        key: The name of a signal.
+        body: Its encoded value.
+    """
+
+    number: int
+    at: float
+    kind: InboxKind
+    key: str
+    body: str
+
+
+class NewItem(NamedTuple):
+    """An item that is to be sent to a *run*."""
+
+    run: str
+    kind: InboxKind
+    key: str = ""
+    body: str = ""
+
+
+class Arrival(NamedTuple):
+    """The number of a new item of a run, of which its owner should learn after the commit."""
+
+    run: str
+    number: int
+
+
+def send(run: str, kind: InboxKind, key: str, body: str, now: float) -> Transaction[int | None]:
+    """Put an item into the inbox, and return its number; None unless the run is unfinished."""
+    arrivals = yield from send_all([NewItem(run, kind, key, body)], now)
+    return arrivals[0].number if arrivals else None
+
+
+def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[Arrival]]:
+    """Send items to those of their runs that are unfinished.
+
+    The runs are locked in the order of their ids, so two senders do not wait for each other.
+    """
+    by_run: dict[str, deque[NewItem]] = {}
+    counts: list[tuple[object, ...]] = []
+    for item in sorted(items, key=lambda item: item.run):
+        by_run.setdefault(item.run, deque()).append(item)
+        counts.append((item.run, now, is_reserved(item.key)))
+    arrivals = [Arrival(*row) for row in (yield from execute_many(_COUNT_ITEM, counts))]
+    rows: list[tuple[object, ...]] = []
+    for run, number in arrivals:
+        item = by_run[run].popleft()
+        rows.append((run, number, now, item.kind, item.key, item.body))
+    yield from execute_many(_INSERT_ITEM, rows)
+    return arrivals
+
+
+def lock_run(run: str) -> Transaction[str]:
+    """Return the state of a run, and keep others from changing the run until the commit."""
+    rows = yield from execute("SELECT state FROM effactor_runs WHERE id = $1 {FOR_UPDATE}", run)
+    if not rows:
+        raise UnknownRun(run)
+    state: str = rows[0][0]
+    return state
+
+
+class Delivery(NamedTuple):
+    """What has come of `deliver`.
+
+    Attributes:
+        is_stored: Whether the run has got the item, now or by an earlier one with the same key.
+        number: That of the new item; None if there is none.
+    """
+
+    is_stored: bool
+    number: int | None = None
+
+
+def deliver(
+    run: str, kind: InboxKind, name: str, body: str, key: str | None, now: float
+) -> Transaction[Delivery]:
+    """Send a user's item. With a *key* it counts once, also if it comes again after the end."""
+    if key is not None:
+        yield from lock_run(run)
+        sql = "SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2"
+        if (yield from execute(sql, run, as_key(key))):
+            return Delivery(is_stored=True)
+    number = yield from send(run, kind, name, body, now)
+    if number is None:
+        yield from lock_run(run)  # which raises for an unknown run
+        return Delivery(is_stored=False)
+    if key is not None:
+        yield from execute("INSERT INTO effactor_signal_keys VALUES ($1, $2)", run, as_key(key))
+    return Delivery(is_stored=True, number=number)
+
+
+def read_items(run: str, after: int = 0) -> Transaction[list[InboxItem]]:
+    """Read the items that follow the one of this number, the oldest first."""
+    items: list[InboxItem] = []
+    while True:
+        rows = yield from execute(_READ_ITEMS, run, items[-1].number if items else after, _PAGE)
+        items += [InboxItem(*row) for row in rows]
+        if len(rows) < _PAGE:
+            return items
+
+
+@final
+class Backlog:
+    """The items that the owner of a run has read, and not yet fed to the program.
+
+    Attributes:
+        read_count: The number of the latest item that was read.
+    """
+
+    def __init__(self) -> None:
+        self.read_count: int = 0
+        self._new: deque[InboxItem] = deque()
+        self._held: dict[str, deque[InboxItem]] = {}  # signals over the limit, by their name
+
+    def __len__(self) -> int:
+        return len(self._new) + sum(map(len, self._held.values()))
+
+    def add(self, items: Iterable[InboxItem]) -> None:
+        """Take the items that follow those that were read before."""
+        for item in items:
+            self._new.append(item)
+            self.read_count = item.number
+
+    def first(self, count_unread: Callable[[str], int]) -> InboxItem | None:
+        """Return the oldest item for which the program has room, or None."""
+        held = [items[0] for name, items in self._held.items() if count_unread(name) < UNREAD_LIMIT]
+        if held:
+            return min(held)
+        while self._new:
+            item = self._new[0]
+            if item.kind != "signal" or count_unread(item.key) < UNREAD_LIMIT:
+                return item
+            self._held.setdefault(item.key, deque()).append(self._new.popleft())
+        return None
+
+    def remove(self, item: InboxItem) -> None:
+        """Remove the item that `first` has returned."""
+        if self._new and self._new[0] is item:
+            self._new.popleft()
+            return
+        self._held[item.key].popleft()
+        if not self._held[item.key]:
+            del self._held[item.key]

@@ -1,0 +1,322 @@
+"""The journal of a run: the transactions that read its events, and those of its owner.
+
+Invariants:
+
+* Only the owner of a run stores events. Each of its writes checks that under the lock of the row.
+* A settled event is never overwritten. An owner that finds its event's number taken stores nothing
+  of that commit. That happens if the answer to an earlier commit was lost.
+* The usual step is one statement, which does not change the row of the run.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
+from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
+from effactor_interpreters.durable.sql.ownership import LostRun
+from effactor_interpreters.storage.transactions import as_text, execute, execute_many
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.sql.ownership import Ownership
+    from effactor_interpreters.durable.state_machine import Ending
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
+
+UNREAD: Final = "unread"
+"""The kind of a `RunWait` that is no wait, but the name of a signal that nobody has read."""
+
+# A page of events is decoded on the event loop, so it is small.
+_FIRST_PAGE_EVENTS: Final = 20  # many runs read theirs at the same time
+_PAGE_EVENTS: Final = 500
+_PAGE_BYTES: Final = 1 << 20
+_LISTED_UNREAD: Final = 20
+
+_COLUMNS: Final = "run, n, at, kind, key, what, body, detail, reaction, is_settled, waits"
+_UNLESS_SETTLED: Final = """
+    ON CONFLICT (run, n) DO UPDATE
+    SET detail = excluded.detail, reaction = excluded.reaction, is_settled = excluded.is_settled,
+        waits = excluded.waits
+    WHERE NOT event.is_settled
+        AND event.kind = excluded.kind AND event.key = excluded.key AND event.at = excluded.at
+"""
+_WRITE_EVENT: Final = f"""
+    INSERT INTO effactor_events AS event ({_COLUMNS})
+    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) {_UNLESS_SETTLED}
+    RETURNING 1
+"""  # noqa: S608 - of constants
+# It checks the generation, too: an attempt that was delayed must not arrive after an `Again`.
+_WRITE_EVENT_AS_OWNER: Final = f"""
+    INSERT INTO effactor_events AS event ({_COLUMNS})
+    SELECT id, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 FROM effactor_runs
+    WHERE id = $1 AND owner = $12 AND epoch = $13 AND generation = $14 {{FOR_SHARE}}
+    {_UNLESS_SETTLED}
+    RETURNING (SELECT inbox_count FROM effactor_runs WHERE id = $1)
+"""  # noqa: S608 - of constants
+_SET_WAITS: Final = """
+    UPDATE effactor_events SET waits = $2
+    WHERE run = $1 AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
+"""
+_UPDATE_RUN: Final = """
+    UPDATE effactor_runs SET inbox_read = $5, progress = coalesce($6, progress),
+        state_changed = CASE WHEN state = 'running' THEN state_changed ELSE $7 END,
+        state = 'running', reason = '', difference = '', refused_by = '',
+        crashes = CASE WHEN $8 THEN 0 ELSE crashes END,
+        strikes = CASE WHEN $8 THEN 0 ELSE strikes END
+    WHERE id = $1 AND owner = $2 AND epoch = $3 AND generation = $4
+    RETURNING inbox_count
+"""
+_END_RUN: Final = """
+    UPDATE effactor_runs SET state = $2, state_changed = $3, reason = $4, difference = '',
+        progress = coalesce($5, progress), owner = NULL, epoch = epoch + 1, wake = NULL,
+        refused_by = '', crashes = 0, strikes = 0
+    WHERE id = $1
+"""
+_LOCK_AS_OWNER: Final = """
+    SELECT inbox_count FROM effactor_runs
+    WHERE id = $1 AND owner = $2 AND epoch = $3 AND generation = $4 {FOR_UPDATE}
+"""
+# One statement, so that the generation is that of the events.
+_READ_PAGE: Final = """
+    SELECT generation, n, at, kind, key, what, body, detail, reaction, is_settled
+    FROM effactor_runs LEFT JOIN (
+        SELECT * FROM effactor_events WHERE run = $1 AND n > $2 ORDER BY n LIMIT $3
+    ) AS event ON true
+    WHERE id = $1 ORDER BY n
+"""
+
+
+class RunUpdate(NamedTuple):
+    """What an owner stores in one commit.
+
+    Attributes:
+        ownership: Its right to do so.
+        generation: That of the journal, as the owner knows it.
+        events: New or newly settled ones.
+        waits: What the run waits for after them, as JSON.
+        inbox_fed: The numbers of the items of the inbox that have become events.
+        inbox_read: The number of the latest item that the owner has read.
+        progress: The encoded value of `free_progress`; None if it has not changed.
+    """
+
+    ownership: Ownership
+    generation: int
+    events: Sequence[JournalEvent]
+    waits: str
+    inbox_fed: list[int]
+    inbox_read: int
+    progress: str | None
+
+
+class Page(NamedTuple):
+    """Consecutive events of a journal.
+
+    Attributes:
+        events: Empty if there are no more.
+        generation: It grows when `Again` or a restart replaces events.
+        is_last: Whether the journal has no later events.
+    """
+
+    events: list[JournalEvent]
+    generation: int
+    is_last: bool
+
+
+def encode_waits(waits: Sequence[RunWait], unread_signals: Sequence[str]) -> str:
+    """Return the JSON for the column `waits`."""
+    names = list(dict.fromkeys(unread_signals))[:_LISTED_UNREAD]
+    return to_json([*waits, *(RunWait("", UNREAD, name) for name in names)])
+
+
+def start_event(call: ProgramCall, now: float) -> JournalEvent:
+    """Make the first event of a journal."""
+    return JournalEvent(0, now, "start", call.name, call.text, call.body)
+
+
+# ---------------------------------------------------------------- reading
+
+
+def read_page(run: str, after: int = -1, limit: int = _FIRST_PAGE_EVENTS) -> Transaction[Page]:
+    """Read some of the events that follow the one of this number."""
+    rows = yield from execute(_READ_PAGE, run, after, limit)
+    if not rows:
+        raise UnknownRun(run)
+    events = [JournalEvent(*row[1:]) for row in rows if row[1] is not None]
+    return Page(events, generation=rows[0][0], is_last=len(events) < limit)
+
+
+async def read_events(database: Database, run: str, first: Page | None = None) -> Page:
+    """Read a whole journal, with one transaction for each page that follows the *first*."""
+    page = first or await database.read(lambda: read_page(run))
+    events = list(page.events)
+    while not page.is_last:
+        following = await _page_after(database, run, page)
+        if following.generation != page.generation:  # it was replaced meanwhile
+            following = await database.read(lambda: read_page(run))
+            events.clear()
+        page = following
+        events += page.events
+    return Page(events, page.generation, is_last=True)
+
+
+async def _page_after(database: Database, run: str, page: Page) -> Page:
+    """Read the next page. It has fewer events if those of this *page* are large."""
+    size = sum(len(event.body or "") for event in page.events)
+    limit = max(1, min(_PAGE_EVENTS, _PAGE_BYTES * len(page.events) // max(size, 1)))
+    return await database.read(lambda: read_page(run, page.events[-1].number, limit))
+
+
+# ---------------------------------------------------------------- the owner writes
+
+
+def append_one(update: RunUpdate) -> Transaction[int]:
+    """Store an update that is only one event; return the count of the inbox."""
+    [event] = update.events
+    run, owner, epoch = update.ownership
+    row = _row(run, event, update.waits)
+    rows = yield from execute(_WRITE_EVENT_AS_OWNER, *row, owner, epoch, update.generation)
+    if not rows:
+        raise LostRun(run)
+    return int(rows[0][0])
+
+
+def append(update: RunUpdate, now: float, *, is_harmless: bool) -> Transaction[int]:
+    """Store any update of a run that continues; return the count of the inbox.
+
+    A run that *is_harmless* has shown that it is not what has crashed its owners.
+    """
+    inbox_count = yield from _update_run(update, now, is_harmless=is_harmless)
+    yield from _store(update)
+    return inbox_count
+
+
+def store_last_events(update: RunUpdate) -> Transaction[None]:
+    """Store the events up to the one at which a run got stuck, so that no outcome is lost."""
+    yield from _lock_as_owner(update)
+    yield from _store(update)
+
+
+def continue_as_new(
+    update: RunUpdate, call: ProgramCall, unread: Sequence[JournalEvent], now: float
+) -> Transaction[list[JournalEvent]]:
+    """Replace a journal by the start of *call* and the *unread* events; return the new one."""
+    run = update.ownership.run
+    events = [start_event(call, now)]
+    for event in unread:
+        events.append(JournalEvent(len(events), now, event.kind, event.key, event.what, event.body))
+    yield from _update_run(update, now, is_harmless=True)
+    sql = "UPDATE effactor_runs SET program = $2, generation = generation + 1 WHERE id = $1"
+    yield from execute(sql, run, call.name)
+    yield from execute("DELETE FROM effactor_events WHERE run = $1", run)
+    yield from _store(update._replace(events=events))
+    return events
+
+
+def end(
+    update: RunUpdate, ending: Ending, number: int, unread_signals: list[str], now: float
+) -> Transaction[list[str]]:
+    """Store the last events, and the end with this *number*; return all unread signals' names."""
+    inbox_count = yield from _lock_as_owner(update)
+    run = update.ownership.run
+    yield from write_events(run, update.events)
+    yield from _delete_items(run, update.inbox_fed)
+    ended = RunEnd(run, ending, number, unread_signals, update.progress, inbox_count > 0)
+    return (yield from finish(ended, now))
+
+
+class RunEnd(NamedTuple):
+    """The end of a run whose row is locked.
+
+    Attributes:
+        run: Its id.
+        ending: How it ends.
+        number: That of its next event.
+        unread_signals: The names of those among its events.
+        progress: As in `RunUpdate`.
+        may_have_inbox: False if it has never got an item.
+    """
+
+    run: str
+    ending: Ending
+    number: int
+    unread_signals: list[str]
+    progress: str | None
+    may_have_inbox: bool
+
+
+def finish(ended: RunEnd, now: float) -> Transaction[list[str]]:
+    """End a run, by its owner or by force; return the names of all signals that it has not read."""
+    run = ended.run
+    events: list[JournalEvent] = []
+    if ended.may_have_inbox:
+        # They stay in the journal, where an operator sees them, and a restart delivers them.
+        items = yield from read_items(run)
+        signals = [item for item in items if item.kind == "signal"]
+        for number, item in enumerate(signals, ended.number):
+            what = signal_text(item.key)
+            events.append(JournalEvent(number, now, "signal", item.key, what, item.body))
+        yield from _delete_items(run, [item.number for item in items])
+    unread_signals = ended.unread_signals + [event.key for event in events]
+    events.append(ended.ending.as_event(ended.number + len(events), now))
+    yield from write_events(run, events, encode_waits([], unread_signals))
+    reason = as_text(ended.ending.reason)
+    yield from execute(_END_RUN, run, ended.ending.state, now, reason, ended.progress)
+    return unread_signals
+
+
+def write_events(run: str, events: Sequence[JournalEvent], waits: str = "[]") -> Transaction[None]:
+    """Store events of a run whose row is locked. The last one gets the *waits*."""
+    rows = [_row(run, event, waits if event is events[-1] else "[]") for event in events]
+    if len((yield from execute_many(_WRITE_EVENT, rows))) < len(rows):
+        raise LostRun(run)
+
+
+def write_starts(calls: Mapping[str, ProgramCall], now: float) -> Transaction[None]:
+    """Store the first events of new runs, whose ids are the keys."""
+    rows = [_row(run, start_event(call, now), "[]") for run, call in calls.items()]
+    yield from execute_many(_WRITE_EVENT, rows)
+
+
+def _row(run: str, event: JournalEvent, waits: str) -> tuple[object, ...]:
+    number, at, kind, key, what, body, detail, reaction, is_settled = event
+    return run, number, at, kind, key, as_text(what), body, detail, reaction, is_settled, waits
+
+
+def _lock_as_owner(update: RunUpdate) -> Transaction[int]:
+    rows = yield from execute(_LOCK_AS_OWNER, *update.ownership, update.generation)
+    if not rows:
+        raise LostRun(update.ownership.run)
+    return int(rows[0][0])
+
+
+def _update_run(update: RunUpdate, now: float, *, is_harmless: bool) -> Transaction[int]:
+    rows = yield from execute(
+        _UPDATE_RUN,
+        *update.ownership,
+        update.generation,
+        update.inbox_read,
+        update.progress,
+        now,
+        is_harmless,
+    )
+    if not rows:
+        raise LostRun(update.ownership.run)
+    return int(rows[0][0])
+
+
+def _store(update: RunUpdate) -> Transaction[None]:
+    run = update.ownership.run
+    if update.events:
+        yield from write_events(run, update.events, update.waits)
+    else:
+        yield from execute(_SET_WAITS, run, update.waits)
+    yield from _delete_items(run, update.inbox_fed)
+
+
+def _delete_items(run: str, numbers: list[int]) -> Transaction[None]:
+    if numbers:
+        yield from execute("DELETE FROM effactor_inbox WHERE run = $1 AND n {IN $2}", run, numbers)

@@ -1,0 +1,304 @@
+"""Who performs which run: the transactions of replicas, claims and releases.
+
+A replica is a row with a lease, which it renews. Any replica deletes the rows whose leases have
+ended, and frees their runs. A process that has lost its lease joins again under a new name.
+
+Invariants:
+
+* A run has at most one owner, and each change of its owner raises its epoch.
+* A released run wakes at once if its inbox has an item that its owner has not seen.
+* A run becomes stuck only when each living replica has refused it. A new replica tries it again.
+
+Rejected: advisory locks of a session instead of leases. A paused process keeps them, and a pooler
+breaks them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.storage.transactions import as_text, execute, lock
+
+if TYPE_CHECKING:
+    from effactor.errors import RunStuck
+    from effactor_interpreters.storage.transactions import Transaction
+
+DUE: Final = "due"
+"""The topic of the hint that a run can be claimed, or has a new item in its inbox."""
+ENDED: Final = "ended"
+"""The topic of the hint that a run has ended, or is stuck."""
+
+# Joins, takeovers and refusals take this lock, so that each sees the replicas as they are.
+_REPLICAS: Final = "replicas"
+
+_IS_ORPHAN: Final = "owner IS NOT NULL AND owner NOT IN (SELECT name FROM effactor_replicas)"
+_RENEW: Final = f"""
+    UPDATE effactor_replicas SET expires = {{NOW}} + $2 WHERE name = $1
+    RETURNING EXISTS (SELECT 1 FROM effactor_replicas WHERE expires < {{NOW}} AND name <> $1)
+        OR EXISTS (SELECT 1 FROM effactor_runs WHERE {_IS_ORPHAN})
+"""  # noqa: S608 - of constants
+_DELETE_EXPIRED: Final = """
+    DELETE FROM effactor_replicas
+    WHERE name IN (SELECT name FROM effactor_replicas WHERE expires < {NOW} {SKIP_LOCKED})
+"""
+# A row that a paused replica has locked is left for the next renewal.
+_FREE_ORPHANS: Final = f"""
+    UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = 0, crashes = crashes + 1
+    WHERE id IN (SELECT id FROM effactor_runs WHERE {_IS_ORPHAN} {{SKIP_LOCKED}})
+"""  # noqa: S608 - of constants
+_HAND_OVER: Final = """
+    UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = 0,
+        crashes = CASE WHEN state = 'running' THEN 0 ELSE crashes END,
+        strikes = CASE WHEN state = 'running' THEN 0 ELSE strikes END
+    WHERE owner = $1
+"""
+ALL_HAVE_REFUSED: Final = """
+    NOT EXISTS (SELECT 1 FROM effactor_replicas WHERE refused_by NOT LIKE '%' || name || '%')
+"""
+"""The condition that no replica is left to try a run."""
+# The runs that waited for a replica which is gone now.
+_MARK_STUCK: Final = f"""
+    UPDATE effactor_runs SET state = 'stuck', wake = NULL,
+        state_changed = CASE WHEN state = 'stuck' THEN state_changed ELSE $1 END
+    WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND refused_by <> ''
+        AND {ALL_HAVE_REFUSED}
+"""  # noqa: S608 - of constants
+_IS_FOR_ME: Final = "owner IS NULL AND refused_by NOT LIKE '%' || $1 || '%'"
+_CLAIM: Final = f"""
+    WITH due AS MATERIALIZED (
+        SELECT id FROM effactor_runs WHERE {_IS_FOR_ME} AND wake <= $2
+        ORDER BY wake LIMIT $3 {{SKIP_LOCKED}}
+    )
+    UPDATE effactor_runs SET owner = $1, epoch = epoch + 1
+    WHERE id IN (SELECT id FROM due)
+    RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
+        progress, state <> 'running' OR refused_by <> '' OR reason <> ''
+"""  # noqa: S608 - of constants
+_NEWS: Final = f"""
+    SELECT NULL, (
+        SELECT wake FROM effactor_runs WHERE {_IS_FOR_ME} AND wake IS NOT NULL ORDER BY wake LIMIT 1
+    )
+    UNION ALL
+    SELECT id, inbox_count FROM effactor_runs WHERE owner = $1 AND inbox_count > inbox_read
+"""  # noqa: S608 - of constants
+# It compares columns of the row. A query of the inbox would miss a sender that has the row's lock.
+_RELEASE: Final = """
+    UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1,
+        wake = CASE WHEN inbox_count > $4 THEN $5 ELSE CAST($6 AS float8) END
+    WHERE id = $1 AND owner = $2 AND epoch = $3
+    RETURNING wake
+"""
+_REFUSE: Final = """
+    UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = $2, refused_by = $3,
+        state_changed = CASE WHEN state = $4 THEN state_changed ELSE $5 END,
+        state = $4, reason = $6, difference = $7,
+        crashes = CASE WHEN $8 THEN crashes ELSE 0 END,
+        strikes = CASE WHEN $8 THEN strikes ELSE 0 END
+    WHERE id = $1
+"""
+
+
+class LostRun(Exception):
+    """A replica does not own a run any more, or does not know what its journal has."""
+
+
+class Ownership(NamedTuple):
+    """The right of one replica to write the journal of one run.
+
+    Attributes:
+        run: The id of the run.
+        owner: The name of the replica.
+        epoch: That of the run at the claim.
+    """
+
+    run: str
+    owner: str
+    epoch: int
+
+
+class Claim(NamedTuple):
+    """A run as its new owner finds it. schema.sql explains the columns."""
+
+    ownership: Ownership
+    generation: int = 0
+    inbox_count: int = 0
+    crashes: int = 0
+    strikes: int = 0
+    difference: str = ""
+    progress: str | None = None
+    was_refused: bool = False  # whether its row still says that other code has not fitted it
+
+
+class News(NamedTuple):
+    """What a replica finds when it polls.
+
+    Attributes:
+        next_wake: The earliest time of a run that it may claim; None if there is none.
+        inbox_counts: By id, for those of its own runs whose inboxes have new items.
+    """
+
+    next_wake: float | None
+    inbox_counts: dict[str, int]
+
+
+# ---------------------------------------------------------------- replicas
+
+
+def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
+    """Add a replica with a lease. One that *is_alone* knows that all others have ended."""
+    yield from lock(_REPLICAS)
+    if is_alone:
+        yield from execute("DELETE FROM effactor_replicas")
+    yield from execute(
+        "INSERT INTO effactor_replicas VALUES ($1, {NOW} + $2) ON CONFLICT DO NOTHING",
+        name,
+        seconds,
+    )
+    yield from execute(_DELETE_EXPIRED)
+    yield from execute(_FREE_ORPHANS)
+    yield from execute("UPDATE effactor_runs SET wake = 0 WHERE state = 'stuck' AND owner IS NULL")
+
+
+class Renewal(NamedTuple):
+    """What has come of the renewal of a lease.
+
+    Attributes:
+        is_renewed: False if others have taken over the runs of this replica.
+        has_orphans: Whether there are runs or leases for `take_over`.
+    """
+
+    is_renewed: bool
+    has_orphans: bool
+
+
+def renew(name: str, seconds: float) -> Transaction[Renewal]:
+    """Extend a lease, by the clock of the database. It is one statement."""
+    rows = yield from execute(_RENEW, name, seconds)
+    return Renewal(is_renewed=bool(rows), has_orphans=bool(rows and rows[0][0]))
+
+
+def take_over(now: float) -> Transaction[None]:
+    """Remove the replicas whose leases have ended, and free their runs."""
+    yield from lock(_REPLICAS)
+    yield from execute(_DELETE_EXPIRED)
+    yield from execute(_FREE_ORPHANS)
+    yield from execute(_MARK_STUCK, now)
+
+
+def leave(name: str, now: float, *, is_orderly: bool) -> Transaction[None]:
+    """Remove a replica, and free its runs. An end that is not orderly counts as their crash."""
+    yield from lock(_REPLICAS)
+    if is_orderly:
+        yield from execute(_HAND_OVER, name)
+    yield from execute("DELETE FROM effactor_replicas WHERE name = $1", name)
+    yield from execute(_FREE_ORPHANS)
+    yield from execute(_MARK_STUCK, now)
+
+
+def is_living(name: str) -> Transaction[bool]:
+    """Tell whether a replica has its row. If so, nobody removes that before the commit."""
+    sql = "SELECT 1 FROM effactor_replicas WHERE name = $1 {FOR_KEY_SHARE}"
+    return bool((yield from execute(sql, name)))
+
+
+def has_replicas() -> Transaction[bool]:
+    """Tell whether any process performs runs, as far as the tables know."""
+    return bool((yield from execute("SELECT 1 FROM effactor_replicas WHERE expires > {NOW}")))
+
+
+# ---------------------------------------------------------------- claims
+
+
+def news(name: str) -> Transaction[News]:
+    """Poll for a replica. It is one statement, which uses only indexes."""
+    rows = yield from execute(_NEWS, name)
+    [next_wake] = [value for run, value in rows if run is None]
+    return News(next_wake, {run: int(value) for run, value in rows if run is not None})
+
+
+def claim(name: str, now: float, most: int) -> Transaction[list[Claim]]:
+    """Make a replica the owner of runs whose time has come, in that order. It is one statement."""
+    rows = yield from execute(_CLAIM, name, now, most)
+    return [
+        Claim(Ownership(run, name, epoch), *columns)
+        for _wake, _started, run, epoch, *columns in sorted(map(tuple, rows))
+    ]
+
+
+def fence(ownership: Ownership) -> Transaction[None]:
+    """Raise `LostRun` unless a run has this owner. It then keeps that one until the commit."""
+    sql = "SELECT 1 FROM effactor_runs WHERE id = $1 AND owner = $2 AND epoch = $3 {FOR_UPDATE}"
+    if not (yield from execute(sql, *ownership)):
+        raise LostRun(ownership.run)
+
+
+def release(
+    ownership: Ownership, wake: float | None, inbox_read: int, now: float
+) -> Transaction[float | None]:
+    """Leave a run without an owner until *wake*; return when it wakes. It is one statement."""
+    rows = yield from execute(_RELEASE, *ownership, inbox_read, now, wake)
+    return rows[0][0] if rows else None
+
+
+def refuse(
+    ownership: Ownership, error: RunStuck, inbox_read: int, now: float, *, is_suspect: bool
+) -> Transaction[bool]:
+    """Release a run that this code cannot continue; return whether no replica is left to try.
+
+    One that *is_suspect* keeps its count of crashes, so that the others refuse it, too.
+    """
+    yield from lock(_REPLICAS)
+    yield from fence(ownership)
+    sql = "SELECT state, refused_by, inbox_count FROM effactor_runs WHERE id = $1"
+    [[state, refused_by, inbox_count]] = yield from execute(sql, ownership.run)
+    living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
+    refusers = living & {ownership.owner, *refused_by.split()}
+    is_stuck = refusers == living
+    if is_stuck:
+        state = "stuck"
+    difference = ""
+    if error.position or error.stored:
+        fields = {"position": error.position, "stored": error.stored, "found": error.found}
+        difference = to_json(fields)
+    if inbox_count > inbox_read:
+        # An item asks for another attempt, and this one has come too late for the present one.
+        refusers.clear()
+    wake = None if is_stuck and refusers else 0.0
+    yield from execute(
+        _REFUSE,
+        ownership.run,
+        wake,
+        " ".join(sorted(refusers)),
+        state,
+        now,
+        as_text(error.reason),
+        difference,
+        is_suspect,
+    )
+    return is_stuck
+
+
+def wake_up(run: str, now: float) -> Transaction[bool]:
+    """Let a run that waits outside of memory be replayed, as new code may give it other timers.
+
+    It is one statement, and returns whether there is something to claim now.
+    """
+    sql = """
+        UPDATE effactor_runs SET wake = $2
+        WHERE id = $1 AND state = 'running' AND owner IS NULL AND (wake IS NULL OR wake > $2)
+        RETURNING 1
+    """
+    return bool((yield from execute(sql, run, now)))
+
+
+def count_strikes(name: str, runs: list[str]) -> Transaction[None]:
+    """Blame these runs for the next crash of their owner. It is one statement."""
+    sql = "UPDATE effactor_runs SET strikes = strikes + 1 WHERE owner = $1 AND id {IN $2}"
+    yield from execute(sql, name, runs)
+
+
+def clear_strikes(name: str, runs: list[str]) -> Transaction[None]:
+    """Note that their owner has survived the turn of these runs. It is one statement."""
+    sql = "UPDATE effactor_runs SET strikes = 0 WHERE owner = $1 AND id {IN $2}"
+    yield from execute(sql, name, runs)

@@ -1,0 +1,129 @@
+"""`Probation`: finds the run that kills its process, and delays the others only for seconds.
+
+A run is a suspect if its owner has crashed `SUSPECT_CRASHES` times since the run last made
+progress. A run has made progress when the steps have ended that were open when it was resumed; what
+it does beside them, as a ticker does, does not count.
+
+Suspects are resumed in a few groups, one after the other. A group gets a strike before its turn,
+and loses all its strikes if the process lives to the next turn. After a crash, the runs with the
+most strikes come first, in smaller groups. So one run is soon alone with its strikes, and it is set
+aside at `MAX_STRIKES`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, final
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.sql import ownership
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from effactor_interpreters.durable.sql.ownership import Claim
+    from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.database import Database
+
+SUSPECT_CRASHES: Final = 3
+MAX_STRIKES: Final = 7
+KILLS_ITS_PROCESS: Final = (
+    f"its process has ended {SUSPECT_CRASHES + MAX_STRIKES} times without progress of this run, "
+    "which may be the cause; mend that, then send the run any signal to try again, or cancel it"
+)
+
+_GROUPS: Final = 4  # of the suspects with the most strikes
+_SHORTEST_TURN: Final = 1.0  # seconds
+_MOST_DOUBLINGS: Final = 4
+
+
+class _Suspect(NamedTuple):
+    claim: Claim
+    has_turn: asyncio.Event
+
+
+@final
+class Probation:
+    """The suspects of one replica."""
+
+    def __init__(self, database: Database, replica: str, world: World) -> None:
+        self._database = database
+        self._replica = replica
+        self._world = world
+        self._waiting: list[_Suspect] = []
+        self._has_waiting = asyncio.Event()
+        self._in_turn: dict[str, None] = {}  # the runs of the latest group that are still suspects
+        self._turn_is_empty = asyncio.Event()
+        self._turn_ends = 0.0  # on the world's clock
+
+    async def wait_for_turn(self, claim: Claim) -> None:
+        """Return when a run may be resumed: at once, unless it is a suspect."""
+        if claim.crashes < SUSPECT_CRASHES:
+            return
+        suspect = _Suspect(claim, asyncio.Event())
+        self._waiting.append(suspect)
+        self._has_waiting.set()
+        await suspect.has_turn.wait()
+
+    def acquit(self, run: str) -> None:
+        """Learn that a run has made progress, or has left memory."""
+        self._in_turn.pop(run, None)
+        if not self._in_turn:
+            self._turn_is_empty.set()
+
+    async def give_turns(self) -> None:
+        """Let the suspects resume, until it is canceled."""
+        while True:
+            await self._has_waiting.wait()
+            self._has_waiting.clear()
+            suspects = self._waiting
+            self._waiting = []
+            text = "%d runs have seen several crashes without progress; they resume in groups"
+            LOG.warning(text, len(suspects))
+            for group in _groups(suspects):
+                await self._end_turn()
+                await self._begin_turn(group)
+
+    async def _end_turn(self) -> None:
+        if self._in_turn:
+            with suppress(TimeoutError):
+                seconds = self._turn_ends - self._world.clock()
+                await asyncio.wait_for(self._turn_is_empty.wait(), seconds)
+        if self._in_turn:
+            clear = partial(ownership.clear_strikes, self._replica, list(self._in_turn))
+            with suppress(StoreFailed):  # a strike too many only makes them come first
+                await self._database.write(clear, is_one_statement=True, is_repeatable=True)
+
+    async def _begin_turn(self, group: list[_Suspect]) -> None:
+        runs = [suspect.claim.ownership.run for suspect in group]
+        with suppress(StoreFailed):  # the runs report it when they write
+            count = partial(ownership.count_strikes, self._replica, runs)
+            await self._database.write(count, is_one_statement=True)
+        self._in_turn = dict.fromkeys(runs)
+        self._turn_is_empty.clear()
+        crashes = max(suspect.claim.crashes for suspect in group)
+        self._turn_ends = self._world.clock() + _length_of_turn(crashes)
+        for suspect in group:
+            suspect.has_turn.set()
+
+
+def _groups(suspects: list[_Suspect]) -> Iterator[list[_Suspect]]:
+    """Divide the suspects with the most strikes into groups. All others are the last group."""
+    most_strikes = max(suspect.claim.strikes for suspect in suspects)
+    likeliest = [suspect for suspect in suspects if suspect.claim.strikes == most_strikes]
+    size = math.ceil(len(likeliest) / _GROUPS)
+    for first in range(0, len(likeliest), size):
+        yield likeliest[first : first + size]
+    others = [suspect for suspect in suspects if suspect.claim.strikes < most_strikes]
+    if others:
+        yield others
+
+
+def _length_of_turn(crashes: int) -> float:
+    """Return seconds. If short turns have not found the run, it takes longer to kill."""
+    doublings = crashes - (SUSPECT_CRASHES + MAX_STRIKES - 1)
+    return _SHORTEST_TURN * 2.0 ** min(max(doublings, 0), _MOST_DOUBLINGS)

@@ -1,0 +1,432 @@
+"""`Replica`: claims and performs runs, for as long as one lease lasts.
+
+Invariants:
+
+* Each run that it owns in the database has a task here. If it cannot know whether a claim was
+  stored, it ends its lease, which frees all its runs.
+* A run leaves memory by its end, by a release, or with all others when the replica leaves.
+* When the lease has ended, it begins no step, and cancels those in flight.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
+
+from effactor._quoting import error_text, quoted
+from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.sql import commands, journal, ownership
+from effactor_interpreters.durable.sql.driver import CLOCK_ERROR, Evicted, SqlDriver
+from effactor_interpreters.durable.sql.engine_steps import EngineSteps
+from effactor_interpreters.durable.sql.ownership import DUE, ENDED, Claim, LostRun, Ownership
+from effactor_interpreters.durable.sql.polling import Poller
+from effactor_interpreters.durable.sql.probation import KILLS_ITS_PROCESS, MAX_STRIKES, Probation
+from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.store import LeaseLost
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from contextvars import Context
+
+    from effactor_interpreters.durable.engine import Environment, StartedRun
+    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.results import Results
+    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
+
+A = TypeVar("A")
+
+RETRY_PAUSE: Final = 1.0
+"""Seconds between attempts to use a database that has failed."""
+MAX_RUNS: Final = 1000
+"""The most runs that a replica has in memory."""
+
+_CLAIMED_AT_ONCE: Final = 100
+_CONTENDED_PAUSE: Final = 0.01  # seconds after a claim that has lost all due runs to others
+_IDLE_SECONDS: Final = 1.0  # for which a run that only waits stays in memory
+_IDLE_SECONDS_PER_EVENT: Final = 0.01  # more, because a long history is costly to replay
+_LONGEST_SLEEP: Final = 86_400.0  # seconds; then a replay lets new code change the timers
+# Virtual time passes at no cost, so a long run would be replayed for each of its timers.
+_LONGEST_EVICTED_IN_SIMULATION: Final = 50  # events
+_SHORT_HISTORY: Final = 100  # events
+_CROWDED_SECONDS_PER_EVENT: Final = 0.001
+
+
+def _seconds_when_crowded(history: int) -> float:
+    """Return for how long a run may wait in memory while others need the room.
+
+    A parent's own children crowd the replica. If it left at once, each exit would replay it.
+    """
+    return 0.0 if history <= _SHORT_HISTORY else history * _CROWDED_SECONDS_PER_EVENT
+
+
+class _OwnedRun(NamedTuple):
+    driver: SqlDriver
+    task: asyncio.Task[None]
+
+
+@final
+class Replica:
+    """This process under one name.
+
+    Attributes:
+        lease: Its right to perform runs.
+        database: Where they are stored.
+        environment: What they share.
+        engine_steps: Performs the steps of child runs and limits.
+        replaying: Is held for one slice of a replay, so the loop has a turn between any two.
+    """
+
+    def __init__(
+        self,
+        lease: Lease,
+        database: Database,
+        environment: Environment,
+        results: Results,
+        context: Context,
+    ) -> None:
+        """Begin without runs. Their tasks get copies of the *context*."""
+        self.lease: Final = lease
+        self.database: Final = database
+        self.environment: Final = environment
+        self.engine_steps: Final = EngineSteps(self, environment.programs)
+        self.replaying: Final = asyncio.Lock()
+        self._results = results
+        self._context = context
+        self._world = environment.system.world
+        self._runs: dict[str, _OwnedRun] = {}
+        self._tasks: dict[asyncio.Task[None], None] = {}  # of runs, also of those just released
+        self._helpers: list[asyncio.Task[None]] = []
+        self._arriving = 0  # runs that it is creating for itself
+        self._loading = asyncio.Semaphore(_CLAIMED_AT_ONCE)
+        self._poller = Poller(database, DUE, self._world)
+        self._next_wake = math.inf  # of the runs without an owner, as last polled
+        self._probation = Probation(database, lease.name, self._world)
+        self._is_leaving = False
+        self._is_full = False  # whether due runs have found no room, since the last poll with room
+
+    def __contains__(self, run: str) -> bool:
+        return run in self._runs
+
+    def machines(self) -> list[Machine]:
+        """List the runs that are in memory. Any thread may call it."""
+        machines = [owned.driver.machine for owned in list(self._runs.values())]
+        return [machine for machine in machines if machine is not None]
+
+    def now(self) -> float:
+        """Return the seconds since 1970."""
+        return self._world.now().timestamp()
+
+    # ------------------------------------------------------------ from joining to leaving
+
+    async def serve(self) -> None:
+        """Perform runs until the lease has ended, or until it is canceled. Then `interrupt`."""
+        self._helpers = [
+            asyncio.create_task(self._poll_regularly()),
+            asyncio.create_task(self._probation.give_turns()),
+        ]
+        for helper in self._helpers:
+            helper.add_done_callback(self._helper_ended)
+        try:
+            await self.lease.keep()
+        finally:
+            for helper in self._helpers:
+                helper.cancel()
+            self.interrupt()
+
+    def _helper_ended(self, task: asyncio.Task[None]) -> None:
+        """End the lease of a replica that would claim nothing any more."""
+        if not task.cancelled():
+            LOG.error("this replica has failed, and joins again", exc_info=task.exception())
+        self.lease.end()
+
+    async def finish_steps(self, seconds: float) -> None:
+        """Start no more steps, and wait for those in flight, at most for *seconds*."""
+        self._is_leaving = True
+        for driver, task in self._runs.values():
+            if driver.machine is None:
+                task.cancel()
+            driver.leave()
+        if self._tasks and seconds > 0:
+            await asyncio.wait(list(self._tasks), timeout=seconds)
+
+    def interrupt(self) -> None:
+        """Start no more steps, and cancel those in flight now."""
+        self._is_leaving = True
+        for task in self._tasks:
+            if not task.cancelling():
+                task.cancel()
+
+    async def wait_until_stopped(self) -> None:
+        """Wait until `serve` has ended, and all steps that it has canceled."""
+        tasks = [task for task in (*self._helpers, *self._tasks) if not task.done()]
+        if tasks:
+            await asyncio.wait(tasks)
+
+    # ------------------------------------------------------------ as the `Fence` of actors
+
+    def check(self, database: Database) -> Transaction[None]:
+        """Raise `LeaseLost` if the lease has ended. In another database, by the own clock alone."""
+        is_valid = self.lease.is_valid()
+        if is_valid and database is self.database:
+            is_valid = yield from ownership.is_living(self.lease.name)
+        if not is_valid:
+            raise LeaseLost(self)
+
+    async def stop_runs(self) -> None:
+        """End the lease, and return when all steps are canceled."""
+        self.lease.end()
+        self.interrupt()
+        await self.wait_until_stopped()
+
+    # ------------------------------------------------------------ finding work
+
+    async def _poll_regularly(self) -> None:
+        with self._poller as poller:
+            while True:
+                pause = RETRY_PAUSE
+                with suppress(StoreFailed):  # the runs and the lease report it
+                    pause = await self._poll()
+                await poller.wait(pause)
+
+    async def _poll(self) -> float:
+        """Deliver news and claim runs; return the seconds until the next run is due."""
+        self._next_wake = math.inf
+        news = await self.database.read(partial(ownership.news, self.lease.name))
+        for run, count in news.inbox_counts.items():
+            self.item_arrived(run, count)
+        if news.next_wake is None or self._is_leaving or not self.lease.is_valid():
+            return math.inf
+        seconds = news.next_wake - self.now()
+        if seconds > CLOCK_ERROR:
+            self._next_wake = news.next_wake
+            return seconds
+        if self._room <= 0:
+            self._report_full()
+            return math.inf  # the next run that leaves memory ends the wait
+        claims = await self._claim(min(self._room, _CLAIMED_AT_ONCE))
+        for claim in claims:
+            self._drive(claim)
+        if not claims:
+            return _CONTENDED_PAUSE
+        self._poller.poll_now()
+        return math.inf
+
+    @property
+    def _room(self) -> int:
+        return MAX_RUNS - len(self._runs) - self._arriving
+
+    def _report_full(self) -> None:
+        if not self._is_full:
+            text = "this replica has %d runs in memory; others wait for them, or for more replicas"
+            LOG.info(text, MAX_RUNS)
+        self._is_full = True
+
+    async def _claim(self, most: int) -> list[Claim]:
+        claim = partial(ownership.claim, self.lease.name, self.now() + CLOCK_ERROR, most)
+        try:
+            return await self.database.write(claim, is_one_statement=True)
+        except CommitUnknown:
+            self.lease.end()
+            raise
+
+    def item_arrived(self, run: str, number: int) -> bool:
+        """Learn of an item in the inbox of a run; return whether that run is in memory here."""
+        if run in self._runs:
+            self._runs[run].driver.item_arrived(number)
+        return run in self._runs
+
+    async def create(self, run: str, call: ProgramCall, context: Context) -> StartedRun | None:
+        """Start a run as its owner, which saves the claim; return None if that is not possible."""
+        if self._room <= 0 or self._is_leaving or not self.lease.is_valid():
+            return None
+        name = self.lease.name
+        self._arriving += 1
+        try:
+            creation = await self.database.write(
+                lambda: commands.create_or_wake(run, call, self.now(), name)
+            )
+        except CommitUnknown:
+            self.lease.end()
+            return None
+        finally:
+            self._arriving -= 1
+        if creation.start is not None:
+            self._drive(Claim(Ownership(run, name, 0)), creation.start, context)
+        elif run not in self._runs:
+            self.database.hints.send(DUE)
+        return creation.run
+
+    # ------------------------------------------------------------ one run
+
+    def _drive(
+        self, claim: Claim, start: JournalEvent | None = None, context: Context | None = None
+    ) -> None:
+        """Give an owned run its task. One that was just created comes with its *start*."""
+        if self._is_leaving:
+            return  # leaving frees it, or else the next replica that finds it without a lease
+        run = claim.ownership.run
+        driver = SqlDriver(claim, self)
+        task = asyncio.create_task(
+            self._own(driver, start), context=context or self._context.copy()
+        )
+        self._runs[run] = _OwnedRun(driver, task)
+        self._tasks[task] = None
+        task.add_done_callback(partial(self._task_ended, driver))
+
+    def _task_ended(self, driver: SqlDriver, task: asyncio.Task[None]) -> None:
+        del self._tasks[task]
+        self._forget(driver)
+        if task.cancelled() and not self._is_leaving:  # by other code, and so it has no task
+            self.lease.end()
+
+    def _forget(self, driver: SqlDriver) -> None:
+        """Take a run out of memory, unless it has been claimed again already."""
+        run = driver.run
+        if run not in self._runs or self._runs[run].driver is not driver:
+            return
+        del self._runs[run]
+        self._probation.acquit(run)
+        if self.environment.performer.is_suspending:
+            self._results.fail(run, RunSuspended(run))
+        self._results.watch(run)
+        if self._is_full:
+            self._is_full = self._room < _CLAIMED_AT_ONCE
+            self._poller.poll_now()
+
+    async def _own(self, driver: SqlDriver, start: JournalEvent | None) -> None:
+        """Drive a run, and then hand it on in the way that its end asks for."""
+        run = driver.run
+        try:
+            if driver.claim.strikes >= MAX_STRIKES:
+                await self._refuse(driver, RunStuck(run, KILLS_ITS_PROCESS), is_suspect=True)
+                return
+            events = [start] if start is not None else await self._load(driver.claim)
+            exit_body = await driver.drive(events, is_resumed=start is None)
+        except Evicted as evicted:
+            await self._release(driver, evicted.wake)
+        except LostRun:
+            await self._release(driver, self.now())
+        except RunStuck as error:
+            await self._refuse(driver, error)
+        except RunSuspended as error:
+            self._results.fail(run, error)
+            if not self._is_leaving:  # other code has canceled one of its steps
+                await self._release(driver, self.now() + RETRY_PAUSE)
+        except Exception as error:
+            LOG.exception("the run %s has met an unexpected error", quoted(run))
+            self._results.fail(run, error)
+            await self._refuse(driver, RunStuck(run, f"it has met {error_text(error)}"))
+        else:
+            is_awaited_here = run in self._results
+            self._results.succeed(run, exit_body)
+            self._forget(driver)
+            # Polls find it in any case. Where there are none, others need the hint.
+            if not is_awaited_here or self.database.poll_interval == math.inf:
+                self.database.hints.send(ENDED)
+
+    async def _load(self, claim: Claim) -> list[JournalEvent]:
+        await self._probation.wait_for_turn(claim)
+        run = claim.ownership.run
+        async with self._loading:
+            read_first = partial(self.database.read, partial(journal.read_page, run))
+            page = await self.retrying(run, read_first)
+            if not page.is_last:
+                async with self.replaying:
+                    read_all = partial(journal.read_events, self.database, run, page)
+                    page = await self.retrying(run, read_all)
+        # An operator has ended the run by force since the claim.
+        if page.events and page.events[-1].kind == "end":
+            with_fence = partial(self.database.write, partial(ownership.fence, claim.ownership))
+            await self.retrying(run, with_fence)
+        return page.events
+
+    async def _release(self, driver: SqlDriver, wake: float | None) -> None:
+        def release() -> Transaction[float | None]:
+            return ownership.release(driver.claim.ownership, wake, driver.inbox_read, self.now())
+
+        write = partial(self.database.write, release, is_one_statement=True, is_repeatable=True)
+        stored_wake = await self.retrying(driver.run, write)
+        self._forget(driver)
+        # Without an answer, another replica has the run, or has ended it.
+        if stored_wake is None or stored_wake < self._next_wake:
+            self._poller.poll_now()
+        if stored_wake is None and wake is not None:
+            self.database.hints.receive(ENDED)
+
+    async def _refuse(
+        self, driver: SqlDriver, error: RunStuck, *, is_suspect: bool = False
+    ) -> None:
+        """Store what the run has done, and leave it to replicas with other code."""
+        update = driver.take_update()
+
+        def refuse() -> Transaction[bool]:
+            if update.events:
+                yield from journal.store_last_events(update)
+            owned = update.ownership
+            seen = driver.inbox_count
+            return (
+                yield from ownership.refuse(owned, error, seen, self.now(), is_suspect=is_suspect)
+            )
+
+        try:
+            is_stuck = await self.retrying(driver.run, partial(self.database.write, refuse))
+        except LostRun:
+            await self._release(driver, self.now())
+            return
+        if is_stuck:
+            LOG.error("%s", error)
+            self._results.fail(driver.run, error)
+        else:
+            text = "this replica leaves the run %s to others: %s"
+            LOG.warning(text, quoted(driver.run), error.reason)
+        self._forget(driver)
+        self.database.hints.send(DUE)
+        self.database.hints.send(ENDED)
+
+    # ------------------------------------------------------------ as the `RunHost` of drivers
+
+    async def retrying(self, run: str, action: Callable[[], Awaitable[A]]) -> A:
+        """Retry until the database works. Callers that wait for the run get each error."""
+        is_first = True
+        while True:
+            try:
+                return await action()
+            except StoreFailed as error:
+                if is_first:
+                    LOG.error("the run %s tries again each second: %s", quoted(run), error)
+                is_first = False
+                self._results.fail(run, error)
+            await asyncio.sleep(RETRY_PAUSE)
+
+    def is_awaited(self, run: str) -> bool:
+        """Tell whether a caller in this process waits for a run."""
+        return run in self._results
+
+    def acquit(self, run: str) -> None:
+        """Learn that a run is not what has crashed earlier processes."""
+        self._probation.acquit(run)
+
+    def idle_seconds(self, history: int) -> float:
+        """Return for how long a run with so many events and items may wait in memory."""
+        if self.environment.observers:
+            return math.inf  # the crash sweep follows the machine, and replays the journal itself
+        if self.database.poll_interval == math.inf and history > _LONGEST_EVICTED_IN_SIMULATION:
+            return _seconds_when_crowded(history) if self._room <= 0 else math.inf
+        if len(self._runs) > MAX_RUNS // 2:
+            return _seconds_when_crowded(history)
+        return _IDLE_SECONDS + history * _IDLE_SECONDS_PER_EVENT
+
+    def wake_time(self, due: float | None) -> float | None:
+        """Return when to replay a run whose next timer is *due* then. None is for no timer."""
+        if self.database.poll_interval == math.inf:
+            return due  # a simulation must be able to see that nothing will happen any more
+        latest = self.now() + _LONGEST_SLEEP
+        return latest if due is None else min(due, latest)

@@ -1,0 +1,197 @@
+"""What any process may read of runs: their statuses, their results, and how many there are."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final, NamedTuple, get_args
+
+from effactor.errors import RunStuck
+from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.engine import RunStatus, State, decode_progress
+from effactor_interpreters.durable.events import RunWait
+from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.durable.sql.journal import UNREAD
+from effactor_interpreters.durable.sql.ownership import ALL_HAVE_REFUSED
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.durable.engine import RunFilter
+    from effactor_interpreters.storage.transactions import Row, Transaction
+    from effactor_interpreters.storage.values import Values
+
+_LISTED_UNREAD: Final = 20
+_LISTED_CHILDREN: Final = 20
+
+_WITH_LAST_EVENT: Final = """
+    LEFT JOIN effactor_events ON run = id
+        AND n = (SELECT max(n) FROM effactor_events AS any_event WHERE any_event.run = id)
+"""
+_STATUS_COLUMNS: Final = "id, call, state, started, at, waits, reason, progress, inbox_count"
+_READ_STATUS: Final = f"""
+    SELECT {_STATUS_COLUMNS} FROM effactor_runs {_WITH_LAST_EVENT} WHERE id = $1
+"""  # noqa: S608 - of constants
+_READ_SIGNAL_NAMES: Final = """
+    SELECT run, key FROM effactor_inbox WHERE run {IN $1} AND kind = 'signal'
+    GROUP BY run, key ORDER BY min(n)
+"""
+_READ_CHILDREN: Final = """
+    SELECT id, state FROM effactor_children JOIN effactor_runs ON id = child WHERE parent = $1
+    ORDER BY CASE state WHEN 'stuck' THEN 0 WHEN 'failed' THEN 1 WHEN 'running' THEN 2 ELSE 3 END,
+        started, id
+    LIMIT $2
+"""
+_COUNT_CHILDREN: Final = """
+    SELECT state, count(*) FROM effactor_children JOIN effactor_runs ON id = child
+    WHERE parent = $1 GROUP BY state ORDER BY state
+"""
+# A stuck run counts only if no replica is about to try it again.
+_READ_OUTCOMES: Final = f"""
+    SELECT id, state, reason, difference,
+        state = 'stuck' AND owner IS NULL AND {ALL_HAVE_REFUSED},
+        CASE WHEN state NOT IN ('running', 'stuck') THEN
+            (SELECT body FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT 1)
+        END
+    FROM effactor_runs WHERE id {{IN $1}}
+"""  # noqa: S608 - of constants
+
+
+class RunOutcome(NamedTuple):
+    """What a caller of `result` finds. Both are None while the run continues.
+
+    Attributes:
+        exit_body: The encoded exit, if it has ended.
+        error: Why it is stuck.
+    """
+
+    exit_body: str | None
+    error: RunStuck | None
+
+
+def outcomes(runs: list[str]) -> Transaction[dict[str, RunOutcome]]:
+    """Read the outcomes of runs by their ids. Unknown ids are left out."""
+    by_id: dict[str, RunOutcome] = {}
+    rows = yield from execute(_READ_OUTCOMES, runs)
+    for run, state, reason, difference, is_stuck, exit_body in rows:
+        error = None
+        if is_stuck:
+            error = RunStuck(run, reason, **json.loads(difference or "{}"))
+        elif exit_body is None and state not in {"running", "stuck"}:
+            error = RunStuck(run, "it has ended, but its journal is damaged; restore the database")
+        by_id[run] = RunOutcome(exit_body, error)
+    return by_id
+
+
+def status(run: str, values: Values) -> Transaction[RunStatus]:
+    """Read the status of a run."""
+    rows = yield from execute(_READ_STATUS, run)
+    if not rows:
+        raise UnknownRun(run)
+    [run_status] = yield from _statuses_of(rows, values)
+    return run_status
+
+
+def statuses(selection: RunFilter, values: Values) -> Transaction[list[RunStatus]]:
+    """Read the statuses of the selected runs, in the order of their start."""
+    # The text has only the conditions that are used, so that each combination gets its own plan.
+    conditions = ["true"]
+    parameters: list[object] = []
+
+    def parameter(value: object) -> str:
+        parameters.append(value)
+        return f"${len(parameters)}"
+
+    if selection.state is not None:
+        conditions.append(f"state = {parameter(selection.state)}")
+    if selection.program is not None:
+        conditions.append(f"program = {parameter(selection.program)}")
+    if selection.prefix:
+        first = parameter(selection.prefix)
+        beyond = parameter(selection.prefix + "\U0010ffff")  # which is in no id: it is unprintable
+        conditions.append(f"id >= {first} AND id < {beyond}")
+    if selection.since is not None:
+        conditions.append(f"started >= {parameter(selection.since.timestamp())}")
+    if selection.after is not None:
+        started = parameter(selection.after.started.timestamp())
+        conditions.append(f"(started, id) > ({started}, {parameter(selection.after.id)})")
+    limit = "" if selection.limit is None else f"LIMIT {parameter(selection.limit)}"
+    page = f"""
+        SELECT * FROM effactor_runs WHERE {" AND ".join(conditions)} ORDER BY started, id {limit}
+    """  # noqa: S608 - the values are parameters
+    sql = f"SELECT {_STATUS_COLUMNS} FROM ({page}) AS page {_WITH_LAST_EVENT} ORDER BY started, id"  # noqa: S608
+    rows = yield from execute(sql, *parameters)
+    return (yield from _statuses_of(rows, values))
+
+
+def _statuses_of(rows: Sequence[Row], values: Values) -> Transaction[list[RunStatus]]:
+    signals_in_inbox: dict[str, list[str]] = {}
+    with_inbox = [run for run, *_, inbox_count in rows if inbox_count]
+    if with_inbox:
+        for run, name in (yield from execute(_READ_SIGNAL_NAMES, with_inbox)):
+            signals_in_inbox.setdefault(run, []).append(name)
+    return [_status_of(row, signals_in_inbox.get(row[0], []), values) for row in rows]
+
+
+def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStatus:
+    run, call, state, started, changed, waits_json, reason, progress, _inbox_count = row
+    entries = [RunWait(*fields) for fields in json.loads(waits_json or "[]")]
+    unread = [entry.text for entry in entries if entry.kind == UNREAD] + signals_in_inbox
+    names = [name for name in dict.fromkeys(unread) if not is_reserved(name)]
+    return RunStatus(
+        run,
+        call,
+        state,
+        datetime.fromtimestamp(started, UTC),
+        datetime.fromtimestamp(changed if type(changed) is float else started, UTC),
+        waits=tuple(entry.describe() for entry in entries if entry.kind != UNREAD),
+        reason=reason if state != "running" else "",
+        progress=decode_progress(progress, values),
+        unread_signals=tuple(names[:_LISTED_UNREAD]),
+    )
+
+
+class ChildRun(NamedTuple):
+    """A run that another has started."""
+
+    id: str
+    state: State
+
+
+class Relatives(NamedTuple):
+    """The runs that `free_run` and `free_start` connect with a run.
+
+    Attributes:
+        parent: The id of the run that has started it, or None.
+        children: Some of those that it has started. The ones that may need an operator come first.
+        child_counts: How many of all its children are in each state.
+    """
+
+    parent: str | None
+    children: list[ChildRun]
+    child_counts: dict[str, int]
+
+
+def relatives(run: str) -> Transaction[Relatives]:
+    """Read the parent and the children of a run."""
+    parents = yield from execute("SELECT parent FROM effactor_children WHERE child = $1", run)
+    children = yield from execute(_READ_CHILDREN, run, _LISTED_CHILDREN)
+    child_counts = yield from execute(_COUNT_CHILDREN, run)
+    return Relatives(
+        parents[0][0] if parents else None,
+        [ChildRun(*row) for row in children],
+        {row[0]: row[1] for row in child_counts},
+    )
+
+
+def counts() -> Transaction[dict[str, int]]:
+    """Count the runs in each state."""
+    rows = yield from execute("SELECT state, count(*) FROM effactor_runs GROUP BY state")
+    return dict.fromkeys(get_args(State), 0) | {row[0]: row[1] for row in rows}
+
+
+def unfinished_ids() -> Transaction[list[str]]:
+    """List the runs that are running or stuck; the oldest first."""
+    sql = "SELECT id FROM effactor_runs WHERE state IN ('running', 'stuck') ORDER BY started, id"
+    return [run for [run] in (yield from execute(sql))]

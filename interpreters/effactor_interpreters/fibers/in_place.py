@@ -1,0 +1,45 @@
+"""Child runs, limits and progress where no engine stores them: each is a program in its place."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor.coordination._limit import WithinLimit
+from effactor.programs._again import in_rounds
+from effactor.programs._runs import ReportProgress, RunChild
+from effactor.programs._time_random_log import free_log
+from effactor_interpreters.fibers.effects import Replacement
+from effactor_interpreters.fibers.outcomes import SUSPENDED
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._program import AnyProgram
+    from effactor_interpreters.fibers.fiber import Fiber
+
+
+def in_place(fiber: Fiber, program: AnyProgram) -> Any:
+    """Let a fiber run a program in place of an operation, whose function returns this result."""
+    fiber.replacement = Replacement(program, fiber.effects)
+    return SUSPENDED
+
+
+def _run_child(operation: RunChild[Any, Any], fiber: Fiber) -> Any:
+    return in_place(fiber, in_rounds(operation.call))
+
+
+def _within_limit(operation: WithinLimit[Any, Any], fiber: Fiber) -> Any:
+    limits = fiber.owner.coordination.limits
+    return in_place(fiber, limits.within(operation.limit, operation.source, fiber.owner.clock))
+
+
+def _log_progress(operation: ReportProgress, fiber: Fiber) -> Any:
+    return in_place(fiber, free_log("info", "progress", value=operation.value))
+
+
+IN_PLACE: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
+    RunChild: _run_child,
+    WithinLimit: _within_limit,
+    ReportProgress: _log_progress,
+}
+"""The functions of these operations in every interpreter but the durable one."""

@@ -1,0 +1,31 @@
+"""`OWNING_SYSTEMS`: the systems to which the running code belongs, as its context says."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Final
+
+from typing_extensions import TypeVar, TypeVarTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.runtime.state.system import System
+
+T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
+
+OWNING_SYSTEMS: Final[ContextVar[tuple[System, ...]]] = ContextVar("effactor_owners", default=())
+"""A handler and a step have their own system only, whoever has started them. Each `async with` of
+a system adds that system. Tasks inherit the value."""
+
+
+def call_within(system: System, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+    """Call a function that belongs to one system, as do the tasks that it creates."""
+    if OWNING_SYSTEMS.get() == (system,):
+        return function(*arguments)
+    token = OWNING_SYSTEMS.set((system,))
+    try:
+        return function(*arguments)
+    finally:
+        OWNING_SYSTEMS.reset(token)

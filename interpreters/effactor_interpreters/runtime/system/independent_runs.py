@@ -1,0 +1,65 @@
+"""`free_start` in an actor system: a run in the background, which ends with the system."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, final
+
+from effactor._quoting import quoted
+from effactor.programs._again import in_rounds
+from effactor.programs._exits import Died, FailedWith
+from effactor.programs._names import name_of
+from effactor_interpreters.fibers.exception_notes import LOG, lost
+from effactor_interpreters.fibers.scopes import AmongHandlers
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.runs import ProgramRun
+
+if TYPE_CHECKING:
+    from effactor.programs._exits import Exit
+    from effactor.programs._program import AnyProgram
+    from effactor.programs._runs import StartIndependent
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.runtime.state.system import System
+
+
+@final
+class ChosenRunIds(Part):
+    """The ids that programs have given to `free_start`. They are kept as long as the system."""
+
+    def __init__(self) -> None:
+        self.ids: set[str] = set()
+
+
+def start_independent(operation: StartIndependent[str], fiber: Fiber) -> str:
+    """Start a run unless its id was used, and return the id."""
+    system: System = fiber.owner.system
+    run_id = operation.id
+    if run_id is None:
+        run_id = f"{name_of(operation.call)}/{system.world.identity()}"
+    else:
+        chosen = system.parts.find(ChosenRunIds) or system.parts.attach(ChosenRunIds())
+        if run_id in chosen.ids:
+            return run_id
+        chosen.ids.add(run_id)
+    # As a fork does, it keeps the handlers of the effects that its starter's type declares.
+    _begin(system, run_id, AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table))
+    return run_id
+
+
+def _begin(system: System, run_id: str, program: AnyProgram) -> None:
+    if system.closing:  # the shutdown has interrupted the runs already, and would wait for this one
+        LOG.warning("the run %s is not started, because its system shuts down", quoted(run_id))
+        return
+    run = ProgramRun(system, program)
+    system.runs[run] = None
+    run.fiber.on_end = partial(_ended, run, run_id)
+    run.fiber.begin_with(program)
+
+
+def _ended(run: ProgramRun, run_id: str, outcome: Exit[Any, Any]) -> None:
+    if isinstance(outcome, FailedWith):
+        lost(run.fiber, f"the run {quoted(run_id)} has failed", outcome.error)
+    elif isinstance(outcome, Died):
+        lost(run.fiber, f"the run {quoted(run_id)} has failed", outcome.defect)
+    if run in run.system.runs:
+        run.system.forget_run(run)

@@ -1,0 +1,102 @@
+"""`NotifyHints`: hints that reach other processes, by LISTEN and NOTIFY of Postgres.
+
+They are sent after the commit and at most each `_NOTIFY_PAUSE`, because NOTIFY takes a lock of the
+whole server. Behind a pooler they may never arrive. Polls find everything, only later.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from contextvars import Context
+from functools import partial
+from typing import TYPE_CHECKING, Final, final
+from uuid import uuid4
+
+from typing_extensions import override
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage.database import Hints
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.postgres_pool import ConnectionPool
+
+_CHANNEL: Final = "effactor"
+_NOTIFY_PAUSE: Final = 0.01  # seconds
+_RECONNECT_PAUSE: Final = 1.0
+_CONNECT_TIMEOUT: Final = 10.0
+_FLUSH_TIMEOUT: Final = 0.2
+
+
+@final
+class NotifyHints(Hints):
+    """From the first listener until `close`, it keeps one connection that listens."""
+
+    def __init__(self, database: Database, pool: ConnectionPool) -> None:
+        super().__init__()
+        self._database = database
+        self._pool = pool
+        self._sender = uuid4().hex  # by which it knows its own hints
+        self._unsent: dict[str, None] = {}  # topics
+        self._sending: asyncio.Task[None] | None = None
+        self._listening: asyncio.Task[None] | None = None
+
+    @override
+    def listen(self, topic: str, listener: Callable[[], None]) -> None:
+        super().listen(topic, listener)
+        if self._listening is None or self._listening.done():
+            self._listening = asyncio.create_task(self._keep_listening(), context=Context())
+
+    @override
+    def send(self, topic: str) -> None:
+        super().send(topic)
+        self._unsent[topic] = None
+        if self._sending is None or self._sending.done():
+            self._sending = asyncio.create_task(self._send_all(), context=Context())
+
+    async def close(self) -> None:
+        """Send the last hints if the server is quick, and stop listening."""
+        tasks = [task for task in (self._sending, self._listening) if task and not task.done()]
+        try:
+            if self._sending in tasks:
+                await asyncio.wait(tasks[:1], timeout=_FLUSH_TIMEOUT)
+        finally:
+            for task in tasks:
+                task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
+
+    async def _send_all(self) -> None:
+        while self._unsent:
+            payload = " ".join([self._sender, *self._unsent])
+            self._unsent.clear()
+            notify = partial(execute, "SELECT pg_notify($1, $2)", _CHANNEL, payload)
+            with suppress(StoreFailed):
+                await self._database.write(notify, is_one_statement=True)
+            await asyncio.sleep(_NOTIFY_PAUSE)
+
+    async def _keep_listening(self) -> None:
+        while True:
+            with suppress(Exception):  # transactions report that the server is away
+                await self._listen_until_cut()
+            await asyncio.sleep(_RECONNECT_PAUSE)
+
+    async def _listen_until_cut(self) -> None:
+        is_cut = asyncio.Event()
+        connection = await self._pool.acquire(_CONNECT_TIMEOUT)
+        try:
+            connection.add_termination_listener(lambda _: is_cut.set())
+            await connection.add_listener(_CHANNEL, self._notified)
+            await is_cut.wait()
+        finally:
+            self._pool.cut(connection)
+
+    def _notified(self, _connection: object, _pid: int, _channel: str, payload: str) -> None:
+        sender, *topics = payload.split(" ")
+        if sender != self._sender:
+            for topic in topics:
+                self.receive(topic)

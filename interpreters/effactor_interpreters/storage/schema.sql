@@ -1,0 +1,142 @@
+-- All tables, for SQLite and Postgres; transactions.py explains the words in braces.
+-- They are a file format: see `FORMAT` in database.py. Times are seconds since 1970.
+
+-- ---------------------------------------------------------------- durable runs
+
+-- The processes that perform runs. durable/sql/ownership.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_replicas (
+    name text PRIMARY KEY,
+    expires float8 NOT NULL  -- the end of its lease, by the clock of the database
+);
+
+CREATE TABLE IF NOT EXISTS effactor_runs (
+    id text {BYTEWISE} PRIMARY KEY,
+    program text,  -- the name of its function, since its last Again
+    call text,  -- that started it, for readers
+    digest text,  -- of that call
+    state text,
+    started float8,
+    state_changed float8,
+    generation bigint DEFAULT 0,  -- grows when events are replaced
+    reason text DEFAULT '',  -- why it is stuck or has failed
+    difference text DEFAULT '',  -- JSON: the position, and what the journal and the code have there
+    progress text,  -- the encoded value of its last free_progress
+    owner text,  -- the replica that has it in memory
+    epoch bigint DEFAULT 0,  -- grows with each change of its owner
+    wake float8,  -- from when a replica may claim it, if it has no owner; NULL is never
+    refused_by text DEFAULT '',  -- the replicas whose code does not fit it, with spaces between
+    crashes bigint DEFAULT 0,  -- of its owners, since it last made progress
+    strikes bigint DEFAULT 0,  -- those of them that came in its turn; see durable/sql/probation.py
+    inbox_count bigint DEFAULT 0,  -- how many items were ever put into its inbox
+    inbox_read bigint DEFAULT 0  -- how many of them its owner knows
+);
+CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
+    WHERE owner IS NULL AND wake IS NOT NULL;
+CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
+CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);
+CREATE INDEX IF NOT EXISTS effactor_runs_by_program ON effactor_runs (program, state, started, id);
+
+-- What has happened to each run, in order. durable/events.py explains the columns.
+CREATE TABLE IF NOT EXISTS effactor_events (
+    run text {BYTEWISE},
+    n bigint,
+    at float8,
+    kind text,
+    key text,
+    what text,
+    body text,
+    detail text,
+    reaction text,
+    is_settled boolean,
+    -- JSON: what the run waits for, if this is its last event. It is not in the row of the run,
+    -- so that a step is one statement.
+    waits text,
+    PRIMARY KEY (run, n)
+) {WITHOUT_ROWID};
+
+-- Signals and cancellations that were sent to a run, and are not among its events yet.
+CREATE TABLE IF NOT EXISTS effactor_inbox (
+    run text {BYTEWISE},
+    n bigint,
+    at float8,
+    kind text,
+    key text,
+    body text,
+    PRIMARY KEY (run, n)
+) {WITHOUT_ROWID};
+
+-- The keys of the signals that a run has got, so that a repeated one counts once.
+CREATE TABLE IF NOT EXISTS effactor_signal_keys (
+    run text {BYTEWISE},
+    key text {BYTEWISE},
+    PRIMARY KEY (run, key)
+) {WITHOUT_ROWID};
+
+-- The runs that runs have started. durable/sql/children.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_children (
+    child text {BYTEWISE} PRIMARY KEY,
+    parent text {BYTEWISE},
+    step text,  -- the key of the step that has started it
+    is_awaited boolean  -- whether the parent has yet to get its exit, and so never after free_start
+) {WITHOUT_ROWID};
+CREATE INDEX IF NOT EXISTS effactor_children_of_parent ON effactor_children (parent);
+
+-- ---------------------------------------------------------------- limits
+
+-- Each Limit that is in use. durable/permits.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_limits (
+    name text {BYTEWISE} PRIMARY KEY,
+    size bigint,
+    per float8,
+    stated_by text,  -- the process from whose code these two are
+    holding bigint DEFAULT 0,  -- how many of its tickets hold a permit
+    waiting bigint DEFAULT 0,  -- how many do not
+    resting bigint DEFAULT 0,  -- how many rests it has
+    rests_until float8 DEFAULT 0,  -- the end of the last of them
+    idle_at float8  -- the same, but NULL while it has tickets
+);
+CREATE INDEX IF NOT EXISTS effactor_limits_idle ON effactor_limits (idle_at)
+    WHERE idle_at IS NOT NULL;
+
+-- Who holds a permit, or waits for one.
+CREATE TABLE IF NOT EXISTS effactor_tickets (
+    n {SERIAL},  -- the order of the line
+    ticket text {BYTEWISE} UNIQUE,  -- the key of the step that has taken it
+    limit_name text {BYTEWISE},
+    run text {BYTEWISE},
+    taken float8,
+    usable_at float8,  -- from when it may use its permit, or NULL while it has none
+    granted_by text  -- the key of the step that has served it
+);
+CREATE INDEX IF NOT EXISTS effactor_tickets_line ON effactor_tickets (limit_name, n)
+    WHERE usable_at IS NULL;
+CREATE INDEX IF NOT EXISTS effactor_tickets_holding ON effactor_tickets (limit_name, granted_by)
+    WHERE usable_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS effactor_tickets_of_run ON effactor_tickets (run);
+
+-- The permits of rates that were used, and are not held.
+CREATE TABLE IF NOT EXISTS effactor_rests (
+    n {SERIAL},
+    limit_name text {BYTEWISE},
+    usable_at float8
+);
+CREATE INDEX IF NOT EXISTS effactor_rests_by_end ON effactor_rests (limit_name, usable_at);
+
+-- ---------------------------------------------------------------- persistent actors
+
+-- `StoredActor` and `StoredReply` in store.py explain the columns.
+CREATE TABLE IF NOT EXISTS effactor_actors (
+    name text {BYTEWISE} PRIMARY KEY,
+    version bigint,
+    state text
+);
+
+CREATE TABLE IF NOT EXISTS effactor_replies (
+    name text {BYTEWISE},
+    id text {BYTEWISE},
+    at float8,
+    message text,
+    body text,
+    PRIMARY KEY (name, id)
+);
+CREATE INDEX IF NOT EXISTS effactor_replies_at ON effactor_replies (at);

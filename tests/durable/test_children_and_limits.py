@@ -1,0 +1,366 @@
+"""Child runs, independent runs, limits, cron and progress: one suite for all engines.
+
+`test_limits_on_sql.py` and `test_restarts_of_parents.py` have what needs virtual time or the
+tables.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from every_engine import also_under_run_free, on_every_engine
+from lives import DAY, BusyError, Engine, ticking, until
+
+from effactor import (
+    ActorSystem,
+    Died,
+    Do,
+    FailedWith,
+    Program,
+    Succeeded,
+    fail,
+    free_call,
+    free_now,
+    free_run,
+    free_signal,
+    free_sleep,
+    free_start,
+    gather,
+    program,
+    pure,
+    race,
+)
+from effactor.coordination import Limit
+from effactor.errors import RunCancelled, RunStuck
+from effactor.programs import Again, free_cron, free_progress
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.interpreters import Durable
+
+SEEN: list[str] = []
+DOOR = Limit("door", 1)
+
+
+def note(text: str) -> None:
+    SEEN.append(text)
+
+
+async def noted(text: str) -> None:
+    await until(lambda: text in SEEN)
+
+
+async def result_of(engine: Engine, main: Callable[[], Program[Any, Any]], *others: Any) -> Any:
+    """Run a program to its end, also under `run_free`."""
+    SEEN.clear()
+    if engine.where is None:
+        async with ActorSystem() as system:
+            return await system.run_free(main())
+    async with engine.process(main, *others) as durable:
+        return await ticking(durable.run(main(), id=engine.id))
+
+
+async def waits(durable: Durable, run: str, text: str) -> None:
+    """Wait until a run exists, and waits for exactly this."""
+
+    async def is_waiting() -> bool:
+        try:
+            return text in (await durable.status(run)).waits
+        except LookupError:
+            return False
+
+    await until(is_waiting)
+
+
+# ---------------------------------------------------------------- children
+
+
+@program
+def end_as(how: str) -> Do[str | Again, str]:
+    if how == "again":
+        return Again(end_as("well"))
+    if how == "failure":
+        return (yield from fail("no stock"))
+    if how == "defect":
+        raise BusyError(7)
+    return how
+
+
+@program
+def four_children() -> Do[list[Any]]:
+    ways = ["well", "again", "failure", "defect"]
+    return list((yield from gather([free_run(end_as(how)).exit() for how in ways])))
+
+
+@also_under_run_free
+async def test_a_parent_gets_the_result_failure_or_defect_of_its_child(engine: Engine) -> None:
+    *exits, defect = await result_of(engine, four_children, end_as)
+    assert exits == [Succeeded("well"), Succeeded("well"), FailedWith("no stock")]
+    assert isinstance(defect, Died)
+    assert repr(defect.defect) == "BusyError(7)"
+
+
+@program
+def tidy() -> Do[None]:
+    work = free_call(note, "begun").then(free_sleep(DAY))
+    yield from work.ensure(free_sleep(0.05).then(free_call(note, "tidied")))
+
+
+@program
+def impatient() -> Do[None]:
+    yield from race(free_run(tidy()), free_call(noted, "begun"))
+    yield from free_call(note, "continued")
+
+
+@also_under_run_free
+async def test_an_interrupt_cancels_a_child_and_waits_for_its_finalizers(engine: Engine) -> None:
+    await result_of(engine, impatient, tidy)
+    assert SEEN == ["begun", "tidied", "continued"]
+
+
+@program
+def noting(text: str) -> Do[None]:
+    yield from free_call(note, text)
+
+
+@program
+def starting() -> Do[list[str]]:
+    ids = [
+        (yield from free_start(noting("first"), id="once")),
+        (yield from free_start(noting("second"), id="once")),
+        (yield from free_start(noting("third"))),
+        (yield from free_start(noting("fourth"))),
+    ]
+    yield from gather([free_call(noted, text) for text in ("first", "third", "fourth")])
+    return ids
+
+
+@also_under_run_free
+async def test_an_independent_run_starts_once_for_each_id(engine: Engine) -> None:
+    ids = await result_of(engine, starting, noting)
+    assert ids[:2] == ["once", "once"]
+    assert len(set(ids)) == 3
+    assert sorted(SEEN) == ["first", "fourth", "third"]
+
+
+@program
+def approval() -> Do[Any]:
+    yield from free_call(note, "asked")
+    return (yield from free_signal("go"))
+
+
+@program
+def parent(child: str) -> Do[Any]:
+    yield from free_progress({"children": 1})
+    return (yield from free_run(approval(), id=child))
+
+
+@on_every_engine
+async def test_a_child_starts_once_and_its_exit_reaches_a_later_process(engine: Engine) -> None:
+    SEEN.clear()
+    async with engine.process(parent, approval) as durable:
+        await durable.start(parent("child"), id=engine.id)
+        await waits(durable, engine.id, "child run 'child'")
+        await waits(durable, "child", "signal 'go'")
+        assert (await durable.status(engine.id)).progress == {"children": 1}
+        with pytest.raises(ValueError, match="reserved for child runs and limits"):
+            await durable.signal(engine.id, "\texit\tchild")
+    async with engine.process(parent, approval) as durable:
+        await durable.signal("child", "go", "yes")
+        assert await ticking(durable.result(engine.id)) == "yes"
+    assert SEEN == ["asked"]
+
+
+@on_every_engine
+async def test_the_id_of_another_run_is_a_defect_of_free_run(engine: Engine) -> None:
+    async with engine.process(parent, approval) as durable:
+        await durable.start(approval(), id="taken")
+        with pytest.raises(ValueError, match="free_run: a run with the id 'taken' exists"):
+            await ticking(durable.run(parent("taken"), id=engine.id))
+        assert (await durable.status("taken")).state == "running"
+
+
+@on_every_engine
+async def test_a_parent_learns_that_an_operator_has_cancelled_its_child(engine: Engine) -> None:
+    async with engine.process(parent, approval) as durable:
+        await durable.start(parent("child"), id=engine.id)
+        await waits(durable, "child", "signal 'go'")
+        await durable.cancel("child")
+        with pytest.raises(RunCancelled, match="the run 'child' was cancelled"):
+            await ticking(durable.result(engine.id))
+        assert (await durable.status(engine.id)).state == "failed"
+
+
+@on_every_engine
+async def test_a_child_that_is_not_among_the_programs_waits_for_a_deployment(
+    engine: Engine,
+) -> None:
+    async with engine.process(parent) as durable:
+        with pytest.raises(RunStuck, match=r"free_run: approval is not among the programs.*add it"):
+            await ticking(durable.run(parent("child"), id=engine.id))
+    async with engine.process(parent, approval) as durable:
+        await waits(durable, "child", "signal 'go'")
+        await durable.signal("child", "go", "yes")
+        assert await ticking(durable.result(engine.id)) == "yes"
+
+
+# ---------------------------------------------------------------- limits
+
+
+async def visit(name: str) -> None:
+    """Stay until a second visitor has come, so that two are inside together."""
+    SEEN.append(f"+{name}")
+    await until(lambda: len(SEEN) >= 2)
+    await asyncio.sleep(0.01)
+    SEEN.append(f"-{name}")
+
+
+@program
+def visitor(name: str) -> Do[None]:
+    yield from Limit("room", 2).with_permit(free_call(visit, name))
+
+
+@program
+def crowd() -> Do[None]:
+    yield from gather([free_run(visitor(name)) for name in "abcdef"])
+
+
+@also_under_run_free
+async def test_as_many_runs_hold_a_permit_as_the_limit_has(engine: Engine) -> None:
+    await result_of(engine, crowd, visitor)
+    moves = [1 if seen.startswith("+") else -1 for seen in SEEN]
+    assert len(moves) == 12
+    assert max(sum(moves[:end]) for end in range(12)) == 2
+
+
+@program
+def paced() -> Do[list[float]]:
+    begun = yield from free_now()
+    times = yield from gather([Limit("api", 2, per=0.2).with_permit(free_now()) for _ in range(5)])
+    return sorted((time - begun).total_seconds() for time in times)
+
+
+@also_under_run_free
+async def test_a_rate_delays_the_starts_beyond_its_size(engine: Engine) -> None:
+    times = await result_of(engine, paced)
+    assert times[2] > 0.199
+    assert times[4] > 0.399
+
+
+@program
+def leaving_the_line() -> Do[str, Any]:
+    waiting = DOOR.with_permit(free_call(note, "never")).timeout(0.05)
+    yield from DOOR.with_permit(waiting.attempt())
+    yield from DOOR.with_permit(fail("no stock")).attempt()
+    return (yield from DOOR.with_permit(pure("inside")))
+
+
+@also_under_run_free
+async def test_an_interrupted_waiter_and_a_failed_holder_keep_no_permit(engine: Engine) -> None:
+    assert await result_of(engine, leaving_the_line) == "inside"
+    assert SEEN == []
+
+
+@program
+def two_sizes() -> Do[None]:
+    yield from DOOR.with_permit(Limit("door", 2).with_permit(pure(None)))
+
+
+@also_under_run_free
+async def test_one_name_with_two_sizes_is_an_error(engine: Engine) -> None:
+    with pytest.raises(ValueError, match=r"Limit\('door', 2\) has the name of Limit\('door', 1\)"):
+        await result_of(engine, two_sizes)
+
+
+@program
+def holder(name: str) -> Do[None]:
+    yield from DOOR.with_permit(free_call(note, name).then(free_signal("go")))
+
+
+@program
+def passer(name: str) -> Do[None]:
+    yield from DOOR.with_permit(free_call(note, name))
+
+
+@on_every_engine
+async def test_a_permit_and_its_line_survive_their_process(engine: Engine) -> None:
+    SEEN.clear()
+    async with engine.process(holder, passer) as durable:
+        await durable.start(holder("first"), id="first")
+        await waits(durable, "first", "signal 'go'")
+        for name in ("z", "a"):
+            await durable.start(passer(name), id=name)
+            await waits(durable, name, "permit of Limit 'door'")
+    async with engine.process(holder, passer) as durable:
+        await durable.start(passer("m"), id="m")
+        await waits(durable, "m", "permit of Limit 'door'")
+        await durable.signal("first", "go")
+        await ticking(durable.result("m"))
+    assert SEEN == ["first", "z", "a", "m"]
+
+
+# ---------------------------------------------------------------- a forced end
+
+
+@program
+def middle() -> Do[Any]:
+    return (yield from DOOR.with_permit(free_run(tidy(), id="grandchild")))
+
+
+@program
+def grandparent() -> Do[str]:
+    try:
+        yield from free_run(middle(), id="middle")
+    except RunCancelled as error:
+        return str(error)
+    return "it has ended by itself"
+
+
+def changed_middle() -> Any:
+    @program
+    def middle() -> Do[None]:
+        yield from free_call(note, "other code")
+
+    return middle
+
+
+@on_every_engine
+async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_parent(
+    engine: Engine,
+) -> None:
+    SEEN.clear()
+    async with engine.process(grandparent, middle, tidy, passer) as durable:
+        await durable.start(grandparent(), id=engine.id)
+        await noted("begun")
+        await waits(durable, engine.id, "child run 'middle'")
+        await durable.start(passer("next"), id="next")
+        await waits(durable, "next", "permit of Limit 'door'")
+    async with engine.process(grandparent, changed_middle(), tidy, passer) as durable:
+        with pytest.raises(RunStuck):
+            await ticking(durable.result("middle"))
+        await durable.cancel("middle", force=True)
+        assert await ticking(durable.result(engine.id)) == "the run 'middle' was cancelled"
+        await ticking(durable.result("next"))
+        with pytest.raises(RunCancelled):
+            await ticking(durable.result("grandchild"))
+    assert "tidied" in SEEN
+
+
+# ---------------------------------------------------------------- schedules
+
+
+@program
+def catching_up(last: datetime = datetime(1999, 1, 1, 3, tzinfo=UTC)) -> Do[Again | None]:
+    due = yield from free_cron("0 3 * * *", zone="Asia/Tokyo", after=last)
+    yield from free_run(noting(f"{due:%d %H:%M%z}"))
+    return Again(catching_up(due)) if due.day < 3 else None
+
+
+@also_under_run_free
+async def test_a_schedule_catches_up_on_each_time_that_it_has_missed(engine: Engine) -> None:
+    await result_of(engine, catching_up, noting)
+    assert SEEN == ["02 03:00+0900", "03 03:00+0900"]

@@ -1,0 +1,46 @@
+"""Run one test of durable runs on each engine. To add an engine, add it to `ENGINES`."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import Engine, simulated
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
+    CollectedTest = Callable[[str, pytest.FixtureRequest], None]
+
+ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
+    "simulated": lambda _: Engine("shop.db", {}, id="r"),
+    "sqlite": lambda request: Engine(request.getfixturevalue("tmp_path") / "shop.db", {}),
+    "postgres": lambda request: Engine(request.getfixturevalue("postgres_url"), {}),
+}
+_WITHOUT_DURABLE = "run_free"  # its `Engine` is nowhere
+_QUICK = {"simulated", _WITHOUT_DURABLE}
+
+
+def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
+    """Run a test, whose one argument is an `Engine`, on each of these."""
+
+    def decorate(test: EngineTest) -> CollectedTest:
+        def run(kind: str, request: pytest.FixtureRequest) -> None:
+            engine = Engine(None, {}) if kind == _WITHOUT_DURABLE else ENGINES[kind](request)
+            if kind == "simulated":
+                simulated(test)(engine)
+            else:
+                asyncio.run(test(engine))
+
+        marked = [
+            pytest.param(kind, marks=() if kind in _QUICK else pytest.mark.slow) for kind in kinds
+        ]
+        return pytest.mark.parametrize("kind", marked)(run)
+
+    return decorate
+
+
+on_every_engine = on_engines(*ENGINES)
+also_under_run_free = on_engines(_WITHOUT_DURABLE, *ENGINES)

@@ -1,0 +1,50 @@
+"""Child runs, limits and schedules: a child keeps its types, without `Again`."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import Any, Never, assert_type
+
+from rows import Sql
+from vocabulary import NoStock
+
+from effactor import Do, Program, free_run, free_start, program, pure
+from effactor.coordination import Limit
+from effactor.programs import Again, free_cron, free_progress
+
+
+@program
+def plain() -> Do[int]:
+    return (yield from pure(1))
+
+
+@program
+def failing() -> Do[str | None, NoStock, Sql]:
+    return (yield from pure("found"))
+
+
+@program
+def paging(page: int) -> Do[int | Again, NoStock]:
+    yield from free_progress(page)
+    return Again(paging(page - 1)) if page else 0
+
+
+@program
+def nightly() -> Do[Again]:
+    assert_type((yield from free_cron("0 3 * * *", zone="Europe/Berlin")), datetime)
+    assert_type((yield from free_start(paging(3), id="pages")), str)
+    return Again(nightly())
+
+
+assert_type(free_run(plain()), Program[int])
+assert_type(free_run(failing(), id="a"), Program[str | None, NoStock, Sql])
+assert_type(free_run(paging(3)), Program[int, NoStock])
+assert_type(free_run(nightly()), Program[Any])
+assert_type(free_start(plain()), Program[str])
+assert_type(free_start(failing()), Program[str, Never, Sql])
+assert_type(free_progress({"sent": 1}), Program[None])
+free_start(plain)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+
+api = Limit("api", 100, per=timedelta(minutes=1))
+assert_type(api.with_permit(failing()), Program[str | None, NoStock, Sql])
+Limit(100, 1)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
