@@ -18,14 +18,21 @@ from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistrySto
 from effactor_interpreters.storage import sqlite as database_module
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.sqlite_files import FileConnection
-from effactor_interpreters.storage.store import Store, StoredActor, StoredReply
+from effactor_interpreters.storage.store import (
+    ActorCommit,
+    Store,
+    StoredActor,
+    StoredName,
+    StoredReply,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
     from pathlib import Path
 
 REPLY = StoredReply("first", 100.0, "Deposit 00", "5")
-NEW = StoredActor(0, None, None)
+NEW = StoredActor(0, None, {})
+ADA = StoredName("card", "ada", "card/ada")
 
 
 @pytest.fixture
@@ -52,7 +59,7 @@ def insert(name: str, error: Exception | None = None) -> Callable[[sqlite3.Conne
     """Return a transaction that adds a row, and then raises the error if there is one."""
 
     def write(connection: sqlite3.Connection) -> None:
-        connection.execute("INSERT INTO actors VALUES (?, 1, '')", [name])
+        connection.execute("INSERT INTO actors (name, version, state) VALUES (?, 1, '')", [name])
         if error is not None:
             raise error
 
@@ -175,10 +182,10 @@ async def test_closing_waits_for_transactions_and_a_later_one_opens_the_file_aga
 async def test_a_save_with_an_outdated_version_stores_neither_state_nor_reply(
     database: SqliteDatabase,
 ) -> None:
-    assert await Store(database).save("ada", NEW, "5", REPLY)
-    assert not await Store(database).save("ada", NEW, "7", REPLY._replace(id="second"))
-    assert await Store(database).load("ada", "first") == StoredActor(1, "5", REPLY)
-    assert await Store(database).load("ada", "second") == StoredActor(1, "5", None)
+    store = Store(database)
+    assert await store.save(ADA, NEW, ActorCommit("5", [REPLY])) is not None
+    assert await store.save(ADA, NEW, ActorCommit("7", [REPLY._replace(id="second")])) is None
+    assert await store.load(ADA, ["first", "second"]) == StoredActor(1, "5", {"first": REPLY})
 
 
 async def test_only_one_database_owns_the_runs_of_a_file(
@@ -222,9 +229,9 @@ async def test_nothing_is_confirmed_after_a_file_was_deleted_or_replaced(
     await database.transact(insert("a"))
     damage(file)
     with pytest.raises(StoreFailed, match="was deleted or replaced while it was open; stop all"):
-        await Store(database).save("ada", NEW, "5", REPLY)
+        await Store(database).save(ADA, NEW, ActorCommit("5", [REPLY]))
     with pytest.raises(StoreFailed, match="was deleted or replaced"):
-        await Store(database).load("ada", REPLY.id)  # a retry must not find its reply
+        await Store(database).load(ADA, [REPLY.id])  # a retry must not find its reply
 
 
 async def test_a_registry_store_notices_that_its_file_was_deleted(file: Path) -> None:

@@ -15,7 +15,7 @@ from effactor.errors import StoreFailed
 from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase
-from effactor_interpreters.storage.store import Store, StoredReply
+from effactor_interpreters.storage.store import ActorCommit, Store, StoredName, StoredReply
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -26,8 +26,10 @@ if TYPE_CHECKING:
 
 async def deposit(database: Database) -> None:
     store = Store(database)
-    loaded = await store.load("ada", "")
-    await store.save("ada", loaded, "", StoredReply(str(loaded.version), 0.0, "", ""))
+    name = StoredName("card", "ada", "ada")
+    loaded = await store.load(name, [])
+    reply = StoredReply(str(loaded.version), 0.0, "", "")
+    await store.save(name, loaded, ActorCommit("", [reply]))
 
 
 async def own(database: SqliteDatabase) -> None:

@@ -6,17 +6,20 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
+from effactor_interpreters.durable.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.runtime.persistence.stores import Stores, stores_of
+from effactor_interpreters.runtime.outbox.part import outbox_of
+from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.store import Store
 
 if TYPE_CHECKING:
+    from effactor.programs._program import Program
     from effactor_interpreters.durable.engine import Engine
     from effactor_interpreters.durable.performer import Performer
 
@@ -32,6 +35,21 @@ class OpenDurable:
     performer: Performer
     store: Store | None
     grace_period: float
+    programs: Programs
+
+    def has_program(self, name: str) -> bool:
+        """Tell whether one of its programs has this name."""
+        return name in self.programs
+
+    def encode_start(
+        self, call: Program[Any, Any, Any], seed: str, trace: dict[str, str]
+    ) -> list[str]:
+        """Encode a call for `start`; raise `ValueError` if it is not of one of its programs."""
+        return list(self.programs.call_of("free_start", call, seed, trace))
+
+    async def start(self, run: str, encoded: list[str]) -> None:
+        """Start a run unless its id has one, and return when it is stored."""
+        await self.engine.start(run, ProgramCall(*encoded))
 
     async def suspend(self, seconds: float) -> None:
         """Start no more steps, and wait for those in flight, at most for *seconds*."""
@@ -41,15 +59,16 @@ class OpenDurable:
 
 def durable_runs_of(system: System) -> DurableRuns:
     """Return the durable runs of a system. The first call attaches the part."""
-    return system.parts.find(DurableRuns) or system.parts.attach(DurableRuns(stores_of(system)))
+    return system.parts.find(DurableRuns) or system.parts.attach(DurableRuns(system))
 
 
 @final
 class DurableRuns(Part):
     """The open `Durable`s of one system."""
 
-    def __init__(self, stores: Stores) -> None:
-        self._stores = stores
+    def __init__(self, system: System) -> None:
+        self._stores = stores_of(system)
+        self._outbox = outbox_of(system)
         self._open: list[OpenDurable] = []
 
     def add(self, durable: OpenDurable) -> None:
@@ -63,9 +82,14 @@ class DurableRuns(Part):
         self._open.append(durable)
         self._stores.of_durables.append(durable.store)
 
+    def opened(self, durable: OpenDurable) -> None:
+        """Learn that the engine of a `Durable` is open, and so can start runs for actors."""
+        self._outbox.add_starter(durable)
+
     def remove(self, durable: OpenDurable) -> None:
         """Learn that a `Durable` was left."""
         self._open.remove(durable)
+        self._outbox.remove_starter(durable)
         self._stores.of_durables.remove(durable.store)
 
     @override

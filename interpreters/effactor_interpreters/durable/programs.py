@@ -82,6 +82,9 @@ class Programs:
             if definition.body is not body:
                 raise ValueError(f"{where}: two programs have the name {name}; rename one")
 
+    def __contains__(self, name: str) -> bool:
+        return name in self._definitions
+
     def call_of(
         self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
     ) -> ProgramCall:

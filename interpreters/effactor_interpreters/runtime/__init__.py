@@ -5,6 +5,7 @@ Each folder imports only from those after it in this list, also for types:
 * `interface`: all that libraries may use, besides `ActorSystem`
 * `virtual`: the registry of virtual actors, and its store in SQLite
 * `system`: `ActorSystem`, `self.context`, what each operation of a program does, events, metrics
+* `outbox`: delivers what the handlers of persistent actors have sent
 * `topics`: who receives what is published
 * `actors`: the methods of a ref, the kinds of cells, routers and pools, spawning and finding
 * `asking`: asks, deadlocks, streamed replies, the sources of streams

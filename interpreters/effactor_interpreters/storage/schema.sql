@@ -128,8 +128,12 @@ CREATE INDEX IF NOT EXISTS effactor_rests_by_end ON effactor_rests (limit_name, 
 CREATE TABLE IF NOT EXISTS effactor_actors (
     name text {BYTEWISE} PRIMARY KEY,
     version bigint,
-    state text
+    state text,
+    kind text {BYTEWISE},  -- the persistent name of its class
+    id text {BYTEWISE},
+    whole_id text  -- JSON; NULL unless `id` is only its beginning and a digest
 );
+CREATE INDEX IF NOT EXISTS effactor_actors_by_kind ON effactor_actors (kind, id);
 
 CREATE TABLE IF NOT EXISTS effactor_replies (
     name text {BYTEWISE},
@@ -140,3 +144,29 @@ CREATE TABLE IF NOT EXISTS effactor_replies (
     PRIMARY KEY (name, id)
 );
 CREATE INDEX IF NOT EXISTS effactor_replies_at ON effactor_replies (at);
+
+-- What their handlers have sent, until it is delivered. outbox.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_outbox (
+    sender text {BYTEWISE},
+    receiver text {BYTEWISE},
+    version bigint,  -- of the sender, after the commit that has stored the entry
+    n bigint,  -- its position in that commit
+    id text {BYTEWISE},
+    at float8,
+    body text,
+    failure text,  -- why it was set aside; NULL while it is to be delivered
+    PRIMARY KEY (sender, receiver, version, n)
+);
+CREATE INDEX IF NOT EXISTS effactor_outbox_by_id ON effactor_outbox (id);
+
+-- Each sender and receiver with entries to deliver. `HeldChannel` explains the columns.
+CREATE TABLE IF NOT EXISTS effactor_channels (
+    sender text {BYTEWISE},
+    receiver text {BYTEWISE},
+    needs text,
+    holder text,  -- empty if it was released
+    expires float8,
+    length bigint,  -- how many entries were added since this row was made
+    crashes bigint DEFAULT 0,
+    PRIMARY KEY (sender, receiver)
+);

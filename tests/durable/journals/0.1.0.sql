@@ -4,11 +4,24 @@ BEGIN TRANSACTION;
 CREATE TABLE actors (
     name text  PRIMARY KEY,
     version bigint,
-    state text
+    state text,
+    kind text ,
+    id text ,
+    whole_id text
 );
-INSERT INTO "actors" VALUES('card/eve',6,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}}]');
-INSERT INTO "actors" VALUES('card/ada',3,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]');
-INSERT INTO "actors" VALUES('card/bob',3,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]');
+INSERT INTO "actors" VALUES('card/eve',6,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}}]','card','eve',NULL);
+INSERT INTO "actors" VALUES('card/ada',3,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','ada',NULL);
+INSERT INTO "actors" VALUES('card/bob',3,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','bob',NULL);
+CREATE TABLE channels (
+    sender text ,
+    receiver text ,
+    needs text,
+    holder text,
+    expires float8,
+    length bigint,
+    crashes bigint DEFAULT 0,
+    PRIMARY KEY (sender, receiver)
+);
 CREATE TABLE events (
     run text ,
     n bigint,
@@ -198,6 +211,17 @@ CREATE TABLE inbox (
 ) WITHOUT ROWID;
 INSERT INTO "inbox" VALUES('cancelled, in the inbox',1,946684900.0,'cancel','','');
 INSERT INTO "inbox" VALUES('signals',1,946684900.0,'signal','late','{"$tuple":[1,2]}');
+CREATE TABLE outbox (
+    sender text ,
+    receiver text ,
+    version bigint,
+    n bigint,
+    id text ,
+    at float8,
+    body text,
+    failure text,
+    PRIMARY KEY (sender, receiver, version, n)
+);
 CREATE TABLE replicas (
     name text PRIMARY KEY,
     expires float8 NOT NULL  -- the end of its lease, by the clock of the database
@@ -265,6 +289,8 @@ CREATE TABLE signal_keys (
     key text ,
     PRIMARY KEY (run, key)
 ) WITHOUT ROWID;
+CREATE INDEX actors_by_kind ON actors (kind, id);
+CREATE INDEX outbox_by_id ON outbox (id);
 CREATE INDEX runs_due ON runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL;
 CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;

@@ -63,6 +63,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     STASHED,
     WORK,
 )
+from effactor_interpreters.runtime.state.held_sends import HELD_SENDS, is_held
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.owning_systems import OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
@@ -94,6 +95,8 @@ class ActorCell(Cell):
         if current_key.get() is not None:
             # The actor must not inherit the key of the step or message that starts it.
             variables.run(current_key.set, None)
+        if HELD_SENDS.get() is not None:
+            variables.run(HELD_SENDS.set, None)
         if OWNING_SYSTEMS.get() != (system,):
             variables.run(OWNING_SYSTEMS.set, (system,))
         super().__init__(system, parent, variables)
@@ -180,12 +183,14 @@ class ActorCell(Cell):
         system.told += 1
         if system.told >= MANY_TOLD:
             await system.let_others_run()
-        tell_in_envelope(self, message, options, "tell")
+        if not is_held(self, message, options):
+            tell_in_envelope(self, message, options, "tell")
 
     @override
     def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
         """Send a message."""
-        tell_in_envelope(self, message, options)
+        if not is_held(self, message, options):
+            tell_in_envelope(self, message, options)
 
     @override
     def send(self, message: object, options: SendOptions | None, fiber: Fiber | None) -> Any:

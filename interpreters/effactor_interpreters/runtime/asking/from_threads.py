@@ -18,6 +18,7 @@ from effactor._arguments import Duration
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
+from effactor_interpreters.runtime.state.held_sends import is_held
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,6 +35,8 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
+    if is_held(cell, message, options):
+        return
     _on_its_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
 
 

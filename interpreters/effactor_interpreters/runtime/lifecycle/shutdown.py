@@ -136,6 +136,7 @@ class Shutdown(Part):
         self._ended = asyncio.Event()
         self._begun = asyncio.Event()
         self._suspending: asyncio.Task[None] | None = None
+        self._draining: asyncio.Task[None] | None = None
         self._waiting_calls: list[_ShutdownCall] = []  # until the end of SUSPENDING
 
     # ------------------------------------------------------------ callers
@@ -300,8 +301,20 @@ class Shutdown(Part):
             self._finish_closing()
 
     def _on_quiescence(self) -> None:
-        if self.phase is ShutdownPhase.DRAINING:
+        if self.phase is not ShutdownPhase.DRAINING:
+            return
+        offered = [part.drain() for part in self._system.parts]
+        work = [awaitable for awaitable in offered if awaitable is not None]
+        if not work:
             self._stop("graceful")
+            return
+        loop: asyncio.AbstractEventLoop = self._system.loop
+        self._draining = loop.create_task(self._drain_parts(work), context=Context())
+
+    async def _drain_parts(self, work: list[Awaitable[object]]) -> None:
+        await _await_all(work)
+        if self.phase is ShutdownPhase.DRAINING:
+            self._system.world.when_quiet(self._system, self._on_quiescence)
 
     def _stop(self, stop_mode: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
         """Tell the actors to stop, one group after the other."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
@@ -132,6 +132,13 @@ class ShutdownGate:
             # `run` refuses the context of the handler that runs now, which is marked already.
             with suppress(RuntimeError):
                 context.run(_INSIDE.set, self._system)
+
+
+def context_inside(system: System) -> Context:
+    """Make a context for a task of the system itself, whose messages pass the gate."""
+    context = Context()
+    context.run(_INSIDE.set, system)
+    return context
 
 
 def check_outside(system: System, what: str) -> None:

@@ -1,20 +1,22 @@
-"""Persistent actors: state, reply and the message's id are stored in one transaction.
+"""Persistent actors: state, reply, the message's id and what was sent are stored together.
 
 For each message: load the state and an earlier reply; handle; store if the version is unchanged,
-else begin again. So any number of processes may have the same actor.
+else begin again. So any number of processes may have the same actor. Messages that wait at the same
+time share the load and the commit: see `shared_commit.py`.
 
 Invariants:
 
-* Between two messages the object has a state that is stored, or the one that it began with.
-* Each stored reply raises the version, also if the state is as before. So a charge that is still
-  being handled loses against a refund that has found nothing to refund.
+* Between two turns the object has a state that is stored, or the one that it began with.
+* Each commit raises the version, also if the state is as before. So a charge that is still being
+  handled loses against a refund that has found nothing to refund.
 * No attempt begins after the sender has left: it might be stored after its own compensation.
+* What a handler tells, publishes or starts leaves only if its success is stored, and only then.
 * This middleware is the innermost: each call of a user's retry begins with the stored state.
 * A failure of the store is not the actor's: the message is refused, and nothing is restarted.
 
 Rejected:
 
-* Keeping the state in memory between messages: it is stale after a commit that was canceled, and
+* Trusting the state in memory without loading: it is stale after a commit that was canceled, and
   after one of another process.
 * Storing what `system.load_state` gives: an old snapshot would undo stored changes.
 """
@@ -26,23 +28,31 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast, final
 
 from typing_extensions import override
 
+from effactor._arguments import check_type, count
 from effactor._quoting import class_of, quoted
 from effactor.actors._envelope import Middleware
 from effactor.actors._message import is_declared
-from effactor.actors._virtual import ROOT
+from effactor.actors._virtual import ROOT, VirtualId, is_actor_class
 from effactor.errors import AskTimeout, Failed, HandlerFailed, StoreFailed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
 from effactor_interpreters.fibers.synchronous import answer_of
+from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, Handled
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.object_state import ObjectState
+from effactor_interpreters.runtime.persistence.shared_commit import SharedCommit
 from effactor_interpreters.runtime.persistence.stores import stores_of
+from effactor_interpreters.runtime.state.held_sends import holding
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.storage.store import StoredReply
+from effactor_interpreters.storage.store import StoredName, StoredReply
 
 if TYPE_CHECKING:
+    from effactor.actors._actor import Actor
     from effactor.actors._envelope import MiddlewareContext, Next
+    from effactor_interpreters.runtime.persistence.actor_record import Deliverer, Outboxes
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-    from effactor_interpreters.storage.store import Store, StoredActor
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.storage.store import Store
 
 ATTEMPTS: Final = 100
 """How often one message may lose against other writers."""
@@ -54,6 +64,9 @@ _GENERATED: Final = "#"
 @final
 class PersistentActors(Part):
     """Gives each actor of a persistent class its `Persistence`."""
+
+    def __init__(self, outboxes: Outboxes) -> None:
+        self._outboxes = outboxes
 
     @override
     def configure(self, cell: Cell) -> None:
@@ -73,14 +86,33 @@ class PersistentActors(Part):
                 "and concurrency"
             )
         _check_path(kind, cell.ref.path, cell.parent)
-        persistence = Persistence(cell, store)
+        persistence = Persistence(cell, store, self._outboxes.courier_of(store))
         configuration.persistence = persistence
         configuration.add_middleware(persistence)
 
 
+async def stored_ids(
+    system: System, cls: type[Actor[Any]], after: str | None, limit: int
+) -> list[str]:
+    """List the ids of a persistent class, as `ActorSystem.persistent_ids` describes."""
+    if not is_actor_class(cls) or not cls.__effactor_persistent__:
+        raise TypeError(
+            f'persistent_ids: cls must be an actor class with persistent="...", got {quoted(cls)}'
+        )
+    check_type("persistent_ids", "after", after, str | None, "the last id of a page")
+    count("persistent_ids", "limit", limit, 1)
+    store = stores_of(system).current
+    if store is None:
+        raise ValueError(
+            'persistent_ids: the system has no store; write ActorSystem(store="actors.db"), or '
+            "enter a Durable first"
+        )
+    return await store.ids(cls.__effactor_persistent__, after or "", limit)
+
+
 def _check_path(kind: str, path: str, parent: Cell | None) -> None:
     """Refuse an actor that could not find its state again."""
-    if not _is_stable(path, parent):
+    if not is_stable(path, parent):
         raise ValueError(
             f"spawn: {kind} is persistent, but could not find its state by the generated path "
             f'{path}; name it and its parents, as in spawn({kind}, "a"), or use '
@@ -88,7 +120,7 @@ def _check_path(kind: str, path: str, parent: Cell | None) -> None:
         )
 
 
-def _is_stable(path: str, parent: Cell | None) -> bool:
+def is_stable(path: str, parent: Cell | None) -> bool:
     """Tell whether the next process gives an actor the same path."""
     if parent is None and path.startswith(ROOT):
         return True  # the id of a virtual actor is the user's, and may have any character
@@ -102,38 +134,53 @@ def _is_stable(path: str, parent: Cell | None) -> bool:
     return True
 
 
+def _stored_name(cell: Cell) -> StoredName:
+    kind = cell.actor.__effactor_persistent__
+    assert kind
+    # The path of a virtual actor begins with its class, which the name need not repeat.
+    path = cell.ref.path.removeprefix(f"{ROOT}{kind}")
+    is_virtual = cell.parent is None and cell.ref.path.startswith(ROOT)
+    actor_id = VirtualId.at(cell.ref.path).id if is_virtual else path.removeprefix("/")
+    return StoredName(kind, actor_id, f"{kind}{path}")
+
+
 @final
 class Persistence(Middleware):
-    """Loads and stores the state of one actor, around each of its handlers."""
+    """Loads and stores the state of one actor, around each of its handlers.
 
-    def __init__(self, cell: Cell, store: Store) -> None:
+    Attributes:
+        shared: The commit that the messages share which are handled now; None if they share none.
+    """
+
+    def __init__(self, cell: Cell, store: Store, deliverer: Deliverer) -> None:
+        self.shared: SharedCommit | None = None
         self._cell = cell
         self._values = encoding_of(cell.system).values
-        self._store = store
-        kind = cell.actor.__effactor_persistent__
-        # The path of a virtual actor begins with its class, which the name need not repeat.
-        path = cell.ref.path.removeprefix(f"{ROOT}{kind}")
-        self._name = f"{kind}{path}"
-        self._state: str | None = None  # as last stored; before that, as at the first message
+        self._deliverer = deliverer
+        self._record = ActorRecord(_stored_name(cell), store, deliverer)
+        self._object = ObjectState(cell, self._values)
 
-    async def restore(self, message_id: str = "") -> StoredActor:
-        """Give the object its stored state, if there is one; return what the store has."""
-        stored = await self._store.load(self._name, message_id)
-        # Without a message the object may be a new one, to which an earlier state does not apply.
-        if not message_id or stored.state is not None:
-            self._state = stored.state
-        await self._reset()
-        return stored
+    async def restore(self) -> None:
+        """Give the object, which may be a new one, its stored state, if there is one."""
+        stored = await self._record.load(())
+        self._object.text = stored.state
+        await self._object.reset()
 
-    async def _reset(self) -> None:
-        """Undo all changes of the object that are not stored."""
-        if self._state is not None:
-            state = self._values.loads(self._state)
-            await self._cell.finish(self._cell.actor.load_state(state))
+    async def begin_sharing(self, envelopes: list[MessageEnvelope]) -> SharedCommit:
+        """Load for these messages, and let them share a commit until `end_sharing`."""
+        stored = await self._record.load([envelope.id for envelope in envelopes])
+        await self._object.become(stored.state)
+        assert self._object.text is not None
+        self.shared = SharedCommit(self._cell, self._record, stored, self._object.text)
+        return self.shared
 
-    async def _encoded_state(self) -> str:
-        state = await self._cell.finish(self._cell.actor.save_state())
-        return self._values.dumps(state)
+    async def end_sharing(self, shared: SharedCommit) -> None:
+        """Wait for the commit. If it has failed, undo the changes of its messages."""
+        self.shared = None
+        await shared.wait()
+        if shared.has_failed:
+            self._object.text = shared.stored_state
+            await self._object.reset()
 
     @override
     async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
@@ -143,6 +190,8 @@ class Persistence(Middleware):
         if envelope.stream is not None:
             _refuse(envelope, TypeError("a persistent actor cannot stream its reply; use ask"))
         try:
+            if self.shared is not None:
+                return await self._handle_with_others(self.shared, envelope, message, next_fn)
             return await self._handle(envelope, message, next_fn)
         except Exception as error:
             failure = _store_failure_in(error)
@@ -159,51 +208,105 @@ class Persistence(Middleware):
             if envelope.stashed:
                 return None
         raise StoreFailed(
-            self._store.path,
-            f"others have changed {self._name} {ATTEMPTS} times in a row; try again later",
+            self._record.store.path,
+            f"others have changed {self._record.name.text} {ATTEMPTS} times in a row; "
+            "try again later",
         )
 
     async def _attempt(
         self, envelope: MessageEnvelope, message: object, next_fn: Next
     ) -> StoredReply | None:
         """Return the stored reply; None if another writer has won, or the message is stashed."""
-        sent = envelope.message  # an outer middleware may have replaced `message`
-        fingerprint = f"{self._values.name(class_of(sent))} {self._values.digest(sent)}"
-        stored = await self.restore(envelope.id)
-        if stored.reply is not None:
-            _check_repeat(envelope, stored.reply.message, fingerprint)
-            return stored.reply
-        if self._state is None:
-            self._state = await self._encoded_state()
-        _check_sender(envelope)
-        reply = None
+        fingerprint = self._fingerprint(envelope)
+        stored = await self._record.load([envelope.id])
+        await self._object.become(stored.state)
+        earlier = stored.replies.get(envelope.id)
+        if earlier is not None:
+            _check_repeat(envelope, earlier.message, fingerprint)
+            return earlier
+        before = self._object.text
         try:
-            outcome = await _outcome(envelope, message, next_fn)
-            if not envelope.stashed:
-                reply = await self._save(stored, envelope.id, fingerprint, outcome)
+            handled = await self._run(envelope, message, next_fn, fingerprint)
+            if handled is not None and await self._record.save(stored, [handled]):
+                return handled.reply
         except CancelledError:
-            await self.restore(envelope.id)  # the transaction may have been committed
+            await self._undo(before)
+            stored = await self._record.load(())  # the transaction may have been committed
+            await self._object.become(stored.state)
             raise
         except Exception:
-            await self._reset()
+            await self._undo(before)
             raise
-        await self._reset()
-        return reply
+        await self._undo(before)
+        return None
 
-    async def _save(
-        self, loaded: StoredActor, message_id: str, fingerprint: str, outcome: Exit[Any, Any]
-    ) -> StoredReply | None:
-        """Store an outcome with the state; return None if another writer has won."""
-        body = self._values.dumps(outcome)
-        state = self._state  # a failure does not change it
-        if state is None or type(outcome) is not FailedWith:
-            state = await self._encoded_state()
-        now = self._cell.system.world.now().timestamp()
-        reply = StoredReply(message_id, now, fingerprint, body)
-        if not await self._store.save(self._name, loaded, state, reply):
+    async def _handle_with_others(
+        self, shared: SharedCommit, envelope: MessageEnvelope, message: object, next_fn: Next
+    ) -> object:
+        """Handle a message whose sender gets the result only when *shared* is committed."""
+        before = self._object.text
+        try:
+            reply = await self._add_to(shared, envelope, message, next_fn)
+        except (Exception, CancelledError) as error:
+            await self._undo(before)
+            # The error may be due to a state that is never stored, and a restart loads the state.
+            await shared.wait()
+            if not shared.has_failed or isinstance(error, CancelledError):
+                raise
+            shared.add(envelope, None)
             return None
-        self._state = state
-        return reply
+        if reply is None:
+            await self._undo(before)
+            return None
+        return answer_of(self._values.loads_exit(reply.body))
+
+    async def _add_to(
+        self, shared: SharedCommit, envelope: MessageEnvelope, message: object, next_fn: Next
+    ) -> StoredReply | None:
+        """Return the reply that the commit will store; None if the message is stashed."""
+        fingerprint = self._fingerprint(envelope)
+        earlier = shared.replies.get(envelope.id)
+        if earlier is not None:
+            _check_repeat(envelope, earlier.message, fingerprint)
+            shared.add(envelope, None)
+            return earlier
+        handled = await self._run(envelope, message, next_fn, fingerprint)
+        if handled is not None:
+            shared.add(envelope, handled)
+            return handled.reply
+        await shared.wait()
+        if shared.has_failed:  # then it was stashed because of a state that is never stored
+            envelope.stashed = False
+            shared.add(envelope, None)
+        return None
+
+    def _fingerprint(self, envelope: MessageEnvelope) -> str:
+        sent = envelope.message  # an outer middleware may have replaced the handler's message
+        return f"{self._values.name(class_of(sent))} {self._values.digest(sent)}"
+
+    async def _run(
+        self, envelope: MessageEnvelope, message: object, next_fn: Next, fingerprint: str
+    ) -> Handled | None:
+        """Run the handler, and return what is to be stored; None if the message is stashed."""
+        _check_sender(envelope)
+        sends = self._deliverer.collect(self._cell)
+        with holding(sends):
+            outcome = await _outcome(envelope, message, next_fn)
+        if envelope.stashed:
+            return None
+        now = self._cell.system.world.now().timestamp()
+        reply = StoredReply(envelope.id, now, fingerprint, self._values.dumps(outcome))
+        if type(outcome) is FailedWith:
+            sends.discard()
+            await self._object.reset()
+        else:
+            await self._object.accept_changes()
+        assert self._object.text is not None
+        return Handled(reply, self._object.text, sends)
+
+    async def _undo(self, state: str | None) -> None:
+        self._object.text = state
+        await self._object.reset()
 
 
 async def _outcome(envelope: MessageEnvelope, message: object, next_fn: Next) -> Exit[Any, Any]:

@@ -29,11 +29,13 @@ class Stores(Part):
 
     Attributes:
         default_path: Where the system's own store is if it was given none. A simulation sets it.
+        has_given_store: Whether the system was given a `store`.
         of_durables: The store of each open `Durable`, which takes the place of the system's own.
     """
 
     def __init__(self, world: World, path: str | os.PathLike[str] | None) -> None:
         self.default_path: str | None = None
+        self.has_given_store: bool = path is not None
         self.of_durables: list[Store | None] = []
         self._world = world
         self._open: dict[str, Store] = {}  # by path or URL

@@ -33,6 +33,7 @@ from asyncio import isfuture
 from collections import deque
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from threading import Lock, RLock, get_ident
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
@@ -162,6 +163,12 @@ class MessageQueue:
         if inbox is None:
             return True
         return not inbox.is_elsewhere and len(inbox) == 0
+
+    def first_items(self, limit: int) -> list[object]:
+        """List what `popleft` returns next if nothing else arrives, as far as that is known."""
+        if self.items or self._fifo is None:
+            return list(islice(self.items, limit))
+        return list(islice(self._fifo.items, limit))
 
     def __len__(self) -> int:
         length = len(self.items) + self.waiting

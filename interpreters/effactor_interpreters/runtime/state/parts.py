@@ -56,6 +56,13 @@ class Part:
     def closing(self) -> None:
         """Learn that the system takes no more messages from outside."""
 
+    def drain(self) -> Awaitable[object] | None:
+        """Return work that may still send messages, when a shutdown has found all actors idle.
+
+        The shutdown awaits it, waits until the actors are idle again, and then asks again.
+        """
+        return None
+
     def closed(self) -> None:
         """Learn that the last actor has stopped."""
 

@@ -48,6 +48,7 @@ from effactor_interpreters.runtime.state.dead_letters import (
     DeadLetterLimit,
     LostMessages,
 )
+from effactor_interpreters.runtime.state.held_sends import HELD_SENDS
 from effactor_interpreters.runtime.state.loop_checks import another_loop, no_loop_here
 from effactor_interpreters.runtime.state.parts import Parts
 from effactor_interpreters.runtime.state.restarts import Restarts
@@ -288,6 +289,8 @@ class System:
     def drain(self) -> None:
         """Run what is ready, until nothing is or the time is over."""
         self.told = 0
+        if HELD_SENDS.get() is not None:
+            HELD_SENDS.set(None)  # a handler has scheduled this call, which does the work of others
         ready = self.ready
         try:
             if self.world.inline:

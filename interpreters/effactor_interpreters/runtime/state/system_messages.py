@@ -52,6 +52,18 @@ class Start(SystemMessage):
 START = Start()
 
 
+@final
+class HandleWaiting(SystemMessage):
+    """Handle the messages that wait for a persistent actor, and store them together."""
+
+    @override
+    def __repr__(self) -> str:
+        return "the waiting messages"
+
+
+HANDLE_WAITING = HandleWaiting()
+
+
 @dataclass(eq=False, repr=False, slots=True)
 class StopRequest(SystemMessage):
     """Stop the actor."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor_interpreters.runtime.actors.activation import Activations
 from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
+from effactor_interpreters.runtime.outbox.part import Outbox
 from effactor_interpreters.runtime.persistence.encoding import Encoding
 from effactor_interpreters.runtime.persistence.persistent_actors import PersistentActors
 from effactor_interpreters.runtime.persistence.stores import Stores
@@ -65,7 +66,9 @@ def attach_standard_parts(
     parts = system.parts
     parts.attach(Encoding(codec, renames))
     parts.attach(Stores(system.world, store))
-    parts.attach(PersistentActors())
+    outbox = Outbox(system)
+    parts.attach(PersistentActors(outbox))
     topics = parts.attach(Topics(system, broker))
     parts.attach(Dispatchers(dispatchers))
     parts.attach(Activations(system, topics.proxy))
+    parts.attach(outbox)  # it finishes first, while the store and the broker are open

@@ -11,6 +11,7 @@ from effactor.programs._exits import Died, FailedWith
 from effactor.programs._names import name_of
 from effactor_interpreters.fibers.exception_notes import LOG, lost
 from effactor_interpreters.fibers.scopes import AmongHandlers
+from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.runs import ProgramRun
 
@@ -33,17 +34,23 @@ class ChosenRunIds(Part):
 def start_independent(operation: StartIndependent[str], fiber: Fiber) -> str:
     """Start a run unless its id was used, and return the id."""
     system: System = fiber.owner.system
-    run_id = operation.id
-    if run_id is None:
-        run_id = f"{name_of(operation.call)}/{system.world.identity()}"
-    else:
-        chosen = system.parts.find(ChosenRunIds) or system.parts.attach(ChosenRunIds())
-        if run_id in chosen.ids:
-            return run_id
-        chosen.ids.add(run_id)
+    run_id = operation.id or f"{name_of(operation.call)}/{system.world.identity()}"
     # As a fork does, it keeps the handlers of the effects that its starter's type declares.
-    _begin(system, run_id, AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table))
+    program = AmongHandlers(in_rounds(operation.call), fiber.effects, fiber.table)
+    begin = partial(_begin if operation.id is None else _begin_once, system, run_id, program)
+    held = held_sends(system)
+    if held is None:
+        begin()
+    else:
+        held.start(run_id, operation.call, begin)
     return run_id
+
+
+def _begin_once(system: System, run_id: str, program: AnyProgram) -> None:
+    chosen = system.parts.find(ChosenRunIds) or system.parts.attach(ChosenRunIds())
+    if run_id not in chosen.ids:
+        chosen.ids.add(run_id)
+        _begin(system, run_id, program)
 
 
 def _begin(system: System, run_id: str, program: AnyProgram) -> None:

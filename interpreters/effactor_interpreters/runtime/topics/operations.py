@@ -10,6 +10,7 @@ from effactor_interpreters.runtime.actors.finding import no_actor_error, receive
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state import dead_letters
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
 def _publish(operation: Publish, fiber: Fiber) -> object:
     """Publish a message; if the broker needs time, its end resumes the fiber."""
     system = fiber.owner.system
+    held = held_sends(system)
+    if held is not None:
+        held.publish(system, operation.topic, operation.message, operation.key)
+        return None
     sender = fiber.owner.front if isinstance(fiber.owner, Cell) else None
     subscriptions = topics_of(system)
     topic = subscriptions.with_system_codec(operation.topic)

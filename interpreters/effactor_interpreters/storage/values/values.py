@@ -14,7 +14,7 @@ from effactor_interpreters.storage.values.digests import Digester, StrictDigest,
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.omitted import Omission, Omitted
 from effactor_interpreters.storage.values.reading import ValueReader
-from effactor_interpreters.storage.values.refusal import RefusedPart, refusal_of
+from effactor_interpreters.storage.values.refusal import MissingClass, RefusedPart, refusal_of
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, ValueExtension, Vocabulary
 from effactor_interpreters.storage.values.writing import ValueWriter, to_json
 
@@ -83,6 +83,18 @@ class Values:
     def name(self, cls: type[Any]) -> str:
         """Return the name of a class in keys: without its module, and as before any rename."""
         return self._vocabulary.classes.short_name(cls)
+
+    def stored_name(self, cls: type[Any]) -> str | None:
+        """Return the name by which another process finds a class; None if it has none."""
+        return self._vocabulary.classes.stored_name(cls)
+
+    def loaded_class(self, name: str) -> type[Any] | None:
+        """Return the class of a `stored_name`, or None. It imports nothing."""
+        try:
+            cls: type[Any] = self._vocabulary.classes.find(name)
+        except MissingClass:
+            return None
+        return cls
 
     def dumps(self, value: object, defect: object = None) -> str:
         """Encode a value, or raise `Unencodable`. A *defect* in it notes where it was raised."""

@@ -1,0 +1,101 @@
+"""Drives the messages that wait for a persistent actor, so that they share a commit.
+
+Each message is handled as usual, with its own context, token and deadline. Whatever else comes
+first in the mailbox, such as a stop, ends the sharing, and is handled after the commit.
+persistence/shared_commit.py has the invariants.
+
+Like an ask on the sender's stack, this is a shortcut of live systems. In a simulation each message
+is an event of its own, so that a fault can come between any two.
+"""
+
+from __future__ import annotations
+
+from asyncio import CancelledError
+from collections import deque
+from itertools import takewhile
+from typing import TYPE_CHECKING, Final, cast
+
+from effactor_interpreters.runtime.handling.driver import BATCH, batch
+from effactor_interpreters.runtime.persistence.shared_commit import HeldReply
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.turns.turn import STOPPED
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.persistence.persistent_actors import Persistence
+    from effactor_interpreters.runtime.persistence.shared_commit import SharedCommit
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.turns.current_task import Steps
+
+_LONGEST_SHARING: Final = 0.02
+"""Seconds after which no further message joins, because the event loop may not have had a turn."""
+
+
+def may_share_commits(cell: Cell, inbox: object) -> bool:
+    """Tell whether a persistent actor is to take its next messages with `handle_waiting`.
+
+    A user's middleware would see replies that are not stored yet, and of an inbox that reorders,
+    the next messages are not known.
+    """
+    queue = cell.queue
+    if queue is None or inbox is not queue or not cell.system.world.direct:
+        return False
+    return queue.is_direct and len(queue.configuration.middlewares) == 1
+
+
+def handle_waiting(cell: Cell, _request: object) -> Steps[None]:
+    """Handle the first messages of the mailbox together; or else only its first item."""
+    queue = cell.queue
+    if not queue:
+        return
+    persistence = cast("Persistence", queue.configuration.persistence)
+    envelopes = cast("list[MessageEnvelope]", list(takewhile(_may_share, queue.first_items(BATCH))))
+    shared = None
+    if len(envelopes) > 1 and cell.actor.__effactor_persistent__:
+        try:
+            shared = yield from cell.finish(persistence.begin_sharing(envelopes))
+        except CancelledError:
+            return  # the request to stop is next in the mailbox
+        except Exception:  # noqa: S110 - the first message meets the error again, and reports it
+            pass
+    if shared is not None:
+        yield from _handle_together(cell, persistence, shared, envelopes)
+    elif cell.queue:
+        yield from batch(cell, deque((queue.popleft(),)))
+
+
+def _may_share(item: object) -> bool:
+    return type(item) is MessageEnvelope and item.stream is None and item.time_to_live is None
+
+
+def _handle_together(
+    cell: Cell, persistence: Persistence, shared: SharedCommit, envelopes: list[MessageEnvelope]
+) -> Steps[None]:
+    unstored: deque[MessageEnvelope] = deque()
+    try:
+        yield from _handle_while_first(cell, shared, envelopes)
+        yield from cell.finish(persistence.end_sharing(shared))
+        unstored.extend(shared.take_unstored())
+        while unstored and cell.state != STOPPED and cell.killed is None:
+            yield from batch(cell, unstored)
+    finally:
+        persistence.shared = None
+        for envelope in (*unstored, *shared.take_unstored()):
+            cell.refuse(envelope)
+
+
+def _handle_while_first(
+    cell: Cell, shared: SharedCommit, envelopes: list[MessageEnvelope]
+) -> Steps[None]:
+    """Handle each of the envelopes, as long as it is the next in the mailbox of this instance."""
+    actor = cell.actor
+    deadline = cell.system.clock() + _LONGEST_SHARING
+    for envelope in envelopes:
+        queue = cell.queue
+        if queue is None or queue.first_items(1) != [envelope]:
+            return
+        queue.popleft()
+        if envelope.reply is not None:
+            envelope.reply = HeldReply(envelope.reply)
+        yield from batch(cell, deque((envelope,)))
+        if shared.has_failed or cell.actor is not actor or cell.system.clock() >= deadline:
+            return

@@ -1,0 +1,155 @@
+"""`HeldSends`: what one run of a persistent actor's handler has sent.
+
+All of it is held until the commit. Most is stored with that commit, too. The rest is sent from
+memory right after it:
+
+* A message for an actor that ends with this process anyway: it has no name, has stopped, or belongs
+  to another system.
+* With a warning, a message that cannot be encoded, for a topic or for a spawned actor that is not
+  persistent. For any other receiver that is an error of the handler.
+* With a warning, a start while no `Durable` is open.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, final
+
+from effactor._quoting import error_text
+from effactor.actors._envelope import SendOptions
+from effactor.errors import Unencodable
+from effactor.programs._names import name_of
+from effactor.programs._operation import check_options
+from effactor_interpreters.brokers.memory import MemoryBroker
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED
+from effactor_interpreters.runtime.state.envelope import because_of, envelope_of
+from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.topics.part import topics_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.programs._program import Program
+    from effactor.topics._topic import Key, Topic
+    from effactor_interpreters.runtime.outbox.courier import Courier
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.storage.outbox import NewEntry
+
+
+@final
+class HeldSends:
+    """It is a `CollectedSends`."""
+
+    def __init__(self, sender: Cell, courier: Courier) -> None:
+        self.sender: Cell = sender
+        self.is_open: bool = True
+        self.entries: list[NewEntry] = []
+        self._courier = courier
+        self._receivers = courier.receivers
+        self._cause = envelope_of(sender)
+        self._from_memory: list[Callable[[], None]] = []
+
+    def tell(self, receiver: Cell, message: object, options: SendOptions | None) -> None:
+        """Hold a message for an actor."""
+        if options is not None:
+            check_options("tell", options)
+        if not self._store_tell(receiver, message, options):
+            self._from_memory.append(partial(self._tell_now, receiver, message, options))
+
+    def _store_tell(self, receiver: Cell, message: object, options: SendOptions | None) -> bool:
+        need = self._receivers.need_of(receiver)
+        if need is None:
+            return False
+        try:
+            entry = self._receivers.tell_entry(need, receiver.ref.path, message, options)
+        except Unencodable as error:
+            if need.kind == "virtual" or receiver.actor.__effactor_persistent__:
+                raise
+            self._warn_unencodable(message, error)
+            return False
+        self.entries.append(entry)
+        return True
+
+    def _tell_now(self, receiver: Cell, message: object, options: SendOptions | None) -> None:
+        try:
+            receiver.tell_nowait(message, options)
+        except Exception as error:  # its mailbox is full, and the handler can no longer learn it
+            receiver.system.dead_letter(message, receiver.full_path, error_text(error), UNDELIVERED)
+
+    def publish(self, system: System, topic: Topic[Any], message: object, key: Key | None) -> None:
+        """Hold a message for a topic of a system."""
+        if system is self.sender.system:
+            count = len(self.entries)
+            try:
+                self._store_publication(topic, message, key)
+            except Unencodable as error:
+                del self.entries[count:]
+                self._warn_unencodable(message, error)
+            else:
+                return
+        topic = topics_of(system).with_system_codec(topic)
+        topics_of(system).broker.prepare(topic, message, key)  # which raises what the broker would
+        self._from_memory.append(partial(self._publish_now, system, topic, message, key))
+
+    def _store_publication(self, topic: Topic[Any], message: object, key: Key | None) -> None:
+        subscriptions = topics_of(self.sender.system)
+        subscriptions.broker.prepare(subscriptions.with_system_codec(topic), message, key)
+        subscribers = subscriptions.route(topic.name, self.sender)
+        skipped = [] if self.sender in subscribers else [self.sender.ref.path]
+        if isinstance(subscriptions.broker, MemoryBroker):
+            # This broker keeps nothing, so each subscriber that can be found again gets an entry.
+            options = SendOptions(headers={"topic": topic.name, "key": key})
+            for cell in (each for each in subscribers if isinstance(each, Cell)):
+                need = self._receivers.need_of(cell)
+                if need is not None:
+                    path = cell.ref.path
+                    self.entries.append(self._receivers.tell_entry(need, path, message, options))
+                    skipped.append(path)
+        entry = self._receivers.publish_entry(self.sender, topic, message, key, skipped)
+        self.entries.append(entry)
+
+    def _publish_now(
+        self, system: System, topic: Topic[Any], message: object, key: Key | None
+    ) -> None:
+        def report(error: Exception) -> None:
+            system.dead_letter(message, topic.name, error_text(error), UNDELIVERED)
+
+        try:
+            stored = topics_of(system).broker.publish(topic, message, key, self.sender)
+        except Exception as error:
+            report(error)
+            return
+        if stored is not None:
+            self._courier.await_in_background(stored, report)
+
+    def start(self, run: str, call: Program[Any, Any, Any], as_task: Callable[[], None]) -> None:
+        """Hold the start of a run. *as_task* starts it where no `Durable` is open."""
+        if self._receivers.starters:
+            self.entries.append(self._receivers.start_entry(run, call))
+            return
+        self._courier.warn_once(
+            f"{type(self.sender.actor).__name__} starts {name_of(call)}",
+            "no Durable is open, so the run is a task, which is lost with the process",
+        )
+        self._from_memory.append(as_task)
+
+    def _warn_unencodable(self, message: object, error: Unencodable) -> None:
+        self._courier.warn_once(
+            f"{type(self.sender.actor).__name__} sends {type(message).__name__}",
+            f"it is not stored, so a crash loses it, and it can overtake others: {error.reason}",
+        )
+
+    def release(self) -> None:
+        """Send what cannot be stored, because the commit is done."""
+        if not self._from_memory:
+            return
+        with acting(self.sender), because_of(self.sender, self._cause):
+            for send in self._from_memory:
+                send()
+        self.discard()
+
+    def discard(self) -> None:
+        """Forget everything, because the handler has failed."""
+        self.entries = []
+        self._from_memory = []

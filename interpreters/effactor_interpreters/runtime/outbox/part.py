@@ -1,0 +1,82 @@
+"""`Outbox`: the part that gives each store of a system its `Courier`."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, final
+
+from typing_extensions import override
+
+from effactor_interpreters.runtime.outbox.courier import Courier
+from effactor_interpreters.runtime.outbox.receivers import Receivers
+from effactor_interpreters.runtime.persistence.stores import stores_of
+from effactor_interpreters.runtime.state.parts import Part
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from effactor_interpreters.runtime.outbox.receivers import RunStarter
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.storage.store import Store
+
+
+def outbox_of(system: System) -> Outbox:
+    """Return the outbox of a system."""
+    return system.parts.get(Outbox)
+
+
+@final
+class Outbox(Part):
+    """A courier begins when its system or a `Durable` is entered, or with a persistent actor."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._receivers = Receivers(system)
+        self._couriers: dict[Store, Courier] = {}
+
+    def courier_of(self, store: Store) -> Courier:
+        """Return the courier of a store. The first call starts it."""
+        if store not in self._couriers:
+            self._couriers[store] = Courier(self._system, store, self._receivers)
+        return self._couriers[store]
+
+    def add_starter(self, starter: RunStarter) -> None:
+        """Learn that a `Durable` is open. Runs of its programs are started through it."""
+        self._receivers.starters.append(starter)
+        store = stores_of(self._system).current
+        if store is not None:
+            self.courier_of(store).look_soon()
+
+    def remove_starter(self, starter: RunStarter) -> None:
+        """Learn that a `Durable` was left, or has failed to open."""
+        if starter in self._receivers.starters:
+            self._receivers.starters.remove(starter)
+
+    @override
+    async def start(self) -> None:
+        stores = stores_of(self._system)
+        if stores.has_given_store and stores.own is not None:
+            self.courier_of(stores.own)
+
+    @override
+    def configure(self, cell: Cell) -> None:
+        for courier in self._couriers.values():
+            courier.actor_started()
+
+    @override
+    def closing(self) -> None:
+        for courier in self._couriers.values():
+            courier.closing()
+
+    @override
+    def drain(self) -> Awaitable[object] | None:
+        offered = [courier.drain() for courier in self._couriers.values()]
+        waits = [wait for wait in offered if wait is not None]
+        return asyncio.gather(*waits) if waits else None
+
+    @override
+    async def finish(self) -> None:
+        while self._couriers:
+            _store, courier = self._couriers.popitem()
+            await courier.finish()

@@ -1,0 +1,266 @@
+"""`Receivers`: turns what a handler sends into an entry, and an entry into a message or a run.
+
+Each entry has a `Need`: what a process must have to deliver it. A process claims only the entries
+whose need it meets, so the others wait for a process that does.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import sys
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
+
+from effactor._quoting import error_text, quoted
+from effactor.actors._envelope import SendOptions
+from effactor.actors._message import is_declared
+from effactor.actors._ref import ActorRef
+from effactor.actors._virtual import ROOT, VirtualId, is_actor_class, kind_of
+from effactor.errors import AskFailed, StoreFailed, Undecodable
+from effactor.programs._names import name_of
+from effactor.topics._topic import Topic
+from effactor_interpreters.runtime.actors.activation import activations_of
+from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
+from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
+from effactor_interpreters.storage.outbox import NewEntry
+
+if TYPE_CHECKING:
+    from effactor.programs._program import Program
+    from effactor.topics._topic import Key
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
+
+_REMEMBERED_TOPICS: Final = 10_000
+_STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "time_to_live", "cancellation")
+
+
+class RunStarter(Protocol):
+    """An open `Durable`."""
+
+    def has_program(self, name: str) -> bool:
+        """Tell whether one of its programs has this name."""
+        ...
+
+    def encode_start(
+        self, call: Program[Any, Any, Any], seed: str, trace: dict[str, str]
+    ) -> list[str]:
+        """Encode a call for `start`; raise `ValueError` if it is not of one of its programs."""
+        ...
+
+    async def start(self, run: str, encoded: list[str]) -> None:
+        """Start a run unless its id has one, and return when it is stored."""
+
+
+class Need(NamedTuple):
+    """What a process must have to deliver an entry.
+
+    Attributes:
+        kind: What the name is of: the path of a spawned actor, the address of one in another
+            process, a class of virtual actors, a topic, or a program.
+        class_name: Helps a process that has not met the name yet. It is the class of the virtual
+            actors, or a class whose module has the topic; or empty.
+    """
+
+    kind: Literal["actor", "address", "virtual", "topic", "program"]
+    name: str
+    class_name: str = ""
+
+    @classmethod
+    def of(cls, text: str) -> Need:
+        """Read a stored need."""
+        return cls(*json.loads(text))
+
+    def way_out(self) -> str:
+        """Say how a process meets the need."""
+        return {
+            "actor": f"spawn the actor {self.name}",
+            "address": f"give the system a broker that reaches {self.name}",
+            "virtual": f"name the class of the virtual actors {self.name} in actors=",
+            "topic": f"subscribe or publish to the topic {self.name}",
+            "program": f"enter a Durable with the program {self.name}",
+        }[self.kind]
+
+
+@final
+class Receivers:
+    """The actors, topics and programs that one system reaches.
+
+    Attributes:
+        starters: The open `Durable`s.
+    """
+
+    def __init__(self, system: System) -> None:
+        self.starters: list[RunStarter] = []
+        self._system = system
+        self._topics: dict[str, Topic[Any]] = {}  # to which handlers have published, latest last
+
+    # ------------------------------------------------------------ making entries
+
+    def need_of(self, cell: Cell) -> Need | None:
+        """Return how the next process finds an actor; None if it ends with this process."""
+        system = self._system
+        path = cell.ref.path
+        if cell.system is not system:
+            return None
+        if path.startswith(ROOT) and cell.parent is None:
+            return self._need_of_virtual(VirtualId.at(path).kind)
+        if not is_stable(path, cell.parent):
+            return None
+        if not path.startswith("/"):
+            return Need("address", path)
+        return Need("actor", path) if system.cells.get(path) is cell and cell.is_alive else None
+
+    def _need_of_virtual(self, kind: str) -> Need:
+        activations = activations_of(self._system)
+        cls = activations.kinds.get(kind)
+        if cls is None or activations.factories.get(cls, cls) is not cls:
+            return Need("virtual", kind)  # another process must not make it without its factory
+        return Need("virtual", kind, encoding_of(self._system).values.stored_name(cls) or "")
+
+    def tell_entry(
+        self, need: Need, path: str, message: object, options: SendOptions | None
+    ) -> NewEntry:
+        """Encode a message for an actor, or raise `Unencodable`."""
+        options = options or SendOptions()
+        message_id = options.id or self._system.world.identity()
+        options = replace(options, id=message_id)
+        fields = {name: getattr(options, name) for name in _STORED_OPTIONS}
+        fields["headers"] = {**self._system.carrier.headers(), **options.headers}
+        return self._entry(need, path, message_id, [path, message, fields])
+
+    def publish_entry(
+        self, sender: Cell, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
+    ) -> NewEntry:
+        """Encode a message for the subscribers that are not *skipped*, or raise `Unencodable`."""
+        self._topics.pop(topic.name, None)
+        self._topics[topic.name] = topic
+        if len(self._topics) > _REMEMBERED_TOPICS:
+            del self._topics[next(iter(self._topics))]
+        class_name = encoding_of(self._system).values.stored_name(type(sender.actor)) or ""
+        need = Need("topic", topic.name, class_name)
+        entry_id = self._system.world.identity()
+        return self._entry(need, f"topic {topic.name}", entry_id, [message, key, skipped])
+
+    def start_entry(self, run: str, call: Program[Any, Any, Any]) -> NewEntry:
+        """Encode the start of a run; raise `ValueError` if no open `Durable` has its program."""
+        name = name_of(call)
+        starter = self._starter(name) or self.starters[0]
+        seed = self._system.world.identity()
+        encoded = starter.encode_start(call, seed, self._system.carrier.headers())
+        return self._entry(Need("program", encoded[0]), f"program {name}", run, [run, encoded])
+
+    def _entry(self, need: Need, receiver_name: str, entry_id: str, parts: object) -> NewEntry:
+        body = encoding_of(self._system).values.dumps(parts)
+        return NewEntry(receiver_name, json.dumps(need), entry_id, body)
+
+    # ------------------------------------------------------------ finding receivers
+
+    def meets(self, need: Need) -> bool:
+        """Tell whether this process can deliver the entries with a need now."""
+        match need.kind:
+            case "actor":
+                cell = self._system.cells.get(need.name)
+                return cell is not None and cell.is_alive
+            case "address":
+                return topics_of(self._system).remote is not None
+            case "virtual":
+                return self._learn_class(need)
+            case "topic":
+                return self._topic(need) is not None
+            case "program":
+                return self._starter(need.name) is not None and not self._system.closing
+
+    def _learn_class(self, need: Need) -> bool:
+        activations = activations_of(self._system)
+        if need.name in activations.kinds:
+            return True
+        cls = self._class_of(need)
+        if cls is None or not is_actor_class(cls) or kind_of(cls) != need.name:
+            return False
+        try:
+            activations.register_class("outbox", cls, cls)
+        except TypeError:  # its constructor has got arguments since
+            return False
+        return True
+
+    def _topic(self, need: Need) -> Topic[Any] | None:
+        known = self._topics.get(need.name) or topics_of(self._system).subscribed_topic(need.name)
+        if known is not None:
+            return known
+        cls = self._class_of(need)
+        module = None if cls is None else sys.modules.get(cls.__module__)
+        variables: list[Any] = [] if module is None else list(vars(module).values())
+        for value in variables:
+            if type(value) is Topic and value.name == need.name:
+                self._topics[need.name] = value
+        return self._topics.get(need.name)
+
+    def _class_of(self, need: Need) -> type[Any] | None:
+        if not need.class_name:
+            return None
+        return encoding_of(self._system).values.loaded_class(need.class_name)
+
+    def _starter(self, program: str) -> RunStarter | None:
+        return next((each for each in self.starters if each.has_program(program)), None)
+
+    # ------------------------------------------------------------ sending entries
+
+    async def send(self, need: Need, body: str) -> None:
+        """Return when a message is handled, a broker has it, or a run is stored; else raise."""
+        parts = encoding_of(self._system).values.loads(body)
+        if need.kind == "program":
+            starter = self._starter(need.name)
+            assert starter is not None  # the caller has just checked the need
+            await starter.start(*parts)
+        elif need.kind == "topic":
+            await self._publish(need, *parts)
+        else:
+            await self._tell(*parts)
+
+    async def _publish(
+        self, need: Need, message: object, key: Key | None, skipped: list[str]
+    ) -> None:
+        topic = self._topic(need)
+        assert topic is not None  # the caller has just checked the need
+        subscriptions = topics_of(self._system)
+        topic = subscriptions.with_system_codec(topic)
+        stored = subscriptions.broker.publish(topic, message, key, StoredPublisher(tuple(skipped)))
+        if stored is not None:
+            await stored
+
+    async def _tell(self, path: str, message: object, fields: dict[str, Any]) -> None:
+        system = self._system
+        ref: ActorRef[Any] = ActorRef[Any].at(path)
+        cell = receiver(system, ref)
+        if cell is None:
+            raise no_actor_error(system, ref, message)
+        try:
+            # A mailbox dies with the process, so the entry must stay until its handler has ended.
+            await cell.ask_nowait(message, math.inf, SendOptions(**fields))
+        except (AskFailed, StoreFailed):
+            raise
+        except Exception as error:
+            if not is_declared(message, error):
+                system.world.report_failure(cell, message, error)  # as for any other tell
+                raise
+            text = "%s has refused %s, which a persistent actor has told it: %s"
+            system.log.warning(text, cell.full_path, quoted(message), error_text(error))
+
+    def dead_letter(self, need: Need, body: str, reason: str) -> None:
+        """Make a dead letter of an entry that is set aside."""
+        message: object = body
+        target = need.name
+        try:
+            parts = encoding_of(self._system).values.loads(body)
+        except Undecodable:
+            parts = None
+        if parts is not None and need.kind in {"topic", "program"}:
+            message = parts[0]
+        elif parts is not None:
+            path, message, _fields = parts
+            target = f"/{self._system.name}{path}" if path.startswith("/") else path
+        self._system.dead_letter(message, target, reason)

@@ -1,0 +1,107 @@
+"""`ObjectState`: keeps the object of a persistent actor equal to an encoded state.
+
+Encoding and decoding cost several times as much as JSON, and most messages change nothing. But a
+handler may change its state in place, so neither identity nor `==` shows a change. A pickle of the
+state does, in a fraction of the time. It is only compared: never stored, and never loaded.
+
+Invariant: where a pickle could miss a change, because a class chooses what it pickles, the state
+is encoded and decoded for each message.
+"""
+
+from __future__ import annotations
+
+import pickle
+from enum import Enum
+from functools import lru_cache
+from hashlib import blake2b
+from io import BytesIO
+from types import BuiltinFunctionType, FunctionType
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.storage.values import Values
+
+_PICKLING_METHODS: Final = ("__reduce_ex__", "__reduce__", "__getstate__")
+_COMPLETE_PICKLERS: Final = frozenset(
+    {"builtins", "collections", "dataclasses", "datetime", "decimal", "fractions", "pathlib"}
+    | {"uuid", "zoneinfo", "pydantic", "effactor"}
+)
+"""The packages whose methods for pickling leave out nothing of a value."""
+
+
+@final
+class ObjectState:
+    """The state that the object of an actor has while no handler runs.
+
+    Attributes:
+        text: That state, encoded. It is None until the first message of an actor that is new.
+    """
+
+    def __init__(self, cell: Cell, values: Values) -> None:
+        self.text: str | None = None
+        self._cell = cell
+        self._values = values
+        self._digest: bytes | None = None  # of the object when it was known to have that state
+
+    async def become(self, stored: str | None) -> None:
+        """Make sure that the object has a stored state; if there is none, its first one."""
+        if stored is not None and stored != self.text:
+            self.text = stored
+        elif self.text is None:
+            self.text = self._values.dumps(await self._saved())
+        elif self._digest is not None and self._digest == _digest_of(await self._saved()):
+            return
+        await self.reset()
+        self._digest = _digest_of(await self._saved())
+
+    async def accept_changes(self) -> None:
+        """Encode the state if a handler may have changed it; raise `Unencodable`."""
+        state = await self._saved()
+        if self._digest is None or self._digest != _digest_of(state):
+            self.text = self._values.dumps(state)
+            await self.reset()  # so it shares no part with a message, as after a restart
+            self._digest = _digest_of(await self._saved())
+
+    async def reset(self) -> None:
+        """Undo all changes of the object."""
+        self._digest = None
+        if self.text is not None:
+            await self._cell.finish(self._cell.actor.load_state(self._values.loads(self.text)))
+
+    async def _saved(self) -> object:
+        return await self._cell.finish(self._cell.actor.save_state())
+
+
+class _CompletePickler(pickle.Pickler):
+    """Refuses each object of which it might leave out a part."""
+
+    @override
+    def reducer_override(self, obj: object, /) -> Any:
+        if not _is_pickled_whole(type(obj)):
+            raise pickle.PicklingError
+        return NotImplemented
+
+
+@lru_cache(maxsize=1024)
+def _is_pickled_whole(cls: Any) -> bool:
+    if issubclass(cls, type | FunctionType | BuiltinFunctionType | Enum):
+        return True  # these are pickled, and stored, as their names
+    for base in cls.__mro__:
+        for name in vars(base).keys() & _PICKLING_METHODS:
+            module: str = getattr(vars(base)[name], "__module__", base.__module__)
+            if module.partition(".")[0] not in _COMPLETE_PICKLERS:
+                return False
+    return True
+
+
+def _digest_of(state: object) -> bytes | None:
+    """Return bytes that differ after any change of a state; None if there are none."""
+    buffer = BytesIO()
+    try:
+        _CompletePickler(buffer, pickle.HIGHEST_PROTOCOL).dump(state)
+    except Exception:
+        return None
+    return blake2b(buffer.getvalue(), digest_size=16).digest()

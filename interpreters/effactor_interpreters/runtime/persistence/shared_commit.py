@@ -1,0 +1,187 @@
+"""`SharedCommit`: one commit for the messages that have waited for a persistent actor.
+
+Their handlers run one after the other, each on the state that the one before has left, and their
+replies are held. A task stores all that was handled as soon as the event loop gets a turn: after
+the last handler, or when one waits. So no reply waits for a later handler, which may need it.
+
+Invariants:
+
+* A reply leaves only when its message, and all before it, are stored.
+* After a commit has failed, nothing more is stored. The messages that are not stored are handled
+  again, each with a commit of its own.
+* Only messages that waited before the load take part, so its fences are those of their senders.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from contextvars import Context
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, final
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.runtime.state.replies import (
+    FiberWait,
+    Wait,
+    handler_failed,
+    reject,
+    settle,
+    when_settled,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, Handled
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.replies import Reply
+    from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.storage.store import StoredActor
+
+HANDLER_TIMEOUT: Final = 10.0
+"""Seconds that asks whose commit has failed wait for the end of a later handler. Then they fail,
+because that handler may wait for one of their senders."""
+
+
+@final
+class HeldReply:
+    """Takes the place of a sender's reply object, and can keep its outcome back."""
+
+    def __init__(self, reply: Reply) -> None:
+        self.reply: Final = reply
+        self._is_held = False
+        self._pass_on: Callable[[], object] | None = None
+
+    def hold(self) -> None:
+        """Keep the outcome until `release`."""
+        self._is_held = True
+
+    def release(self) -> None:
+        """Pass the outcome on, now or when it comes."""
+        self._is_held = False
+        if self._pass_on is not None:
+            self._pass_on()
+
+    def done(self) -> bool:
+        """Tell whether the sender has its outcome, or has stopped waiting."""
+        return self.reply.done()
+
+    def set_result(self, value: object, /) -> None:
+        """Settle with a reply."""
+        self._settle(partial(settle, self.reply, value))
+
+    def set_exception(self, error: BaseException, /) -> None:
+        """Settle with the reason why there is no reply."""
+        self._settle(partial(reject, self.reply, error))
+
+    def handler_failed(self, error: BaseException) -> None:
+        """Settle with what the handler raised."""
+        self._settle(partial(handler_failed, self.reply, error))
+
+    def _settle(self, pass_on: Callable[[], object]) -> None:
+        self._pass_on = pass_on
+        if not self._is_held:
+            pass_on()
+
+
+class _Unstored(NamedTuple):
+    """A message that waits for the commit. One that repeats an id has nothing to store."""
+
+    envelope: MessageEnvelope
+    reply: HeldReply | None
+    handled: Handled | None
+
+
+@final
+class SharedCommit:
+    """The messages of one load of an actor.
+
+    Attributes:
+        replies: By the ids of messages: those that were loaded, and those that were added.
+        stored_state: The last state that is known to be stored, or else the actor's first.
+        has_failed: Whether a commit has lost against another writer, or the store has failed.
+    """
+
+    def __init__(self, cell: Cell, record: ActorRecord, loaded: StoredActor, state: str) -> None:
+        self.replies: Final = dict(loaded.replies)
+        self.stored_state: str = state
+        self.has_failed: bool = False
+        self._cell = cell
+        self._record = record
+        self._loaded = loaded
+        self._unstored: list[_Unstored] = []
+        self._storing: asyncio.Task[None] | None = None
+        self._timer: TimerHandle | None = None
+
+    def add(self, envelope: MessageEnvelope, handled: Handled | None) -> None:
+        """Hold the reply of the message that is handled now, until all so far is stored."""
+        reply = envelope.reply
+        assert reply is None or type(reply) is HeldReply
+        if reply is not None:
+            reply.hold()
+            self._exclude_from_deadlocks(reply.reply)
+        self._unstored.append(_Unstored(envelope, reply, handled))
+        if handled is not None:
+            self.replies[handled.reply.id] = handled.reply
+        if self._storing is None and not self.has_failed:
+            self._storing = asyncio.create_task(self._store_all(), context=Context())
+
+    def _exclude_from_deadlocks(self, reply: Reply) -> None:
+        """Let a later handler ask this sender, whose wait ends without that handler."""
+        if isinstance(reply, Wait | FiberWait):
+            when_settled(reply, lambda: None)
+            self._cell.system.settled += 1
+
+    async def _store_all(self) -> None:
+        try:
+            while self._unstored and not self.has_failed:
+                await self._store(list(self._unstored))
+        finally:
+            self._storing = None
+        if self.has_failed:
+            what = f"time limit of a failed commit of {self._cell.ref.path}"
+            self._timer = self._cell.system.world.call_later(HANDLER_TIMEOUT, self._fail_asks, what)
+
+    async def _store(self, messages: list[_Unstored]) -> None:
+        changes = [each.handled for each in messages if each.handled is not None]
+        if changes:
+            try:
+                self.has_failed = not await self._record.save(self._loaded, changes)
+            except Exception:  # each message meets the error again, or else finds its reply
+                self.has_failed = True
+            if self.has_failed:
+                return
+            self.stored_state = changes[-1].state
+            version = self._loaded.version + 1
+            self._loaded = self._loaded._replace(version=version, state=self.stored_state)
+        del self._unstored[: len(messages)]
+        for message in messages:
+            if message.reply is not None:
+                message.reply.release()
+
+    def _fail_asks(self) -> None:
+        reason = f"a commit of {self._record.name.text} has failed; send the message again"
+        for message in self._unstored:
+            if message.reply is not None:
+                handler_failed(message.reply.reply, StoreFailed(self._record.store.path, reason))
+
+    async def wait(self) -> None:
+        """Wait until all that was added is stored, or a commit has failed."""
+        while self._storing is not None:
+            # The earlier messages are not canceled with this one. A stop follows in the mailbox.
+            with suppress(asyncio.CancelledError):
+                await asyncio.wait([self._storing])
+
+    def take_unstored(self) -> list[MessageEnvelope]:
+        """Take out the messages that are not stored, each with its sender's reply object."""
+        if self._timer is not None:
+            self._timer.cancel()
+        envelopes: list[MessageEnvelope] = []
+        for envelope, reply, _handled in self._unstored:
+            envelope.reply = None if reply is None else reply.reply
+            envelope.refused = None
+            envelopes.append(envelope)
+        self._unstored = []
+        return envelopes

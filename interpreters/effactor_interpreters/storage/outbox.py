@@ -1,0 +1,224 @@
+"""The SQL of the outbox: what handlers of persistent actors have sent, until it is delivered.
+
+The entries from one sender to one receiver are a channel. A channel has a row while it has entries
+to deliver, and one process at a time holds its lease. runtime/outbox delivers them.
+
+Invariants:
+
+* Whoever adds entries to a channel, or deletes the channel, locks its row first. So the holder
+  finds all later entries, and no entry is left without a channel.
+* A holder always begins with the first entry that is left. So entries first arrive in their order,
+  also if a lease has ended too early. The lease only keeps repetitions rare.
+* An entry that was set aside stays in its table, with the reason, and blocks no other.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor_interpreters.storage.transactions import as_key, as_text, execute, execute_many
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+_ENTER_CHANNEL: Final = """
+    INSERT INTO effactor_channels AS channel (sender, receiver, needs, holder, expires, length)
+    VALUES ($1, $2, $3, $4, $5, $6)
+    ON CONFLICT (sender, receiver) DO UPDATE SET length = channel.length + $6
+    RETURNING length
+"""
+_ADD_ENTRY: Final = """
+    INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, body)
+    VALUES ($1, $2, $3, $4, $5, $6, $7)
+"""
+_LOCK_CHANNEL: Final = """
+    SELECT holder FROM effactor_channels WHERE sender = $1 AND receiver = $2 {FOR_UPDATE}
+"""
+_NEXT_ENTRIES: Final = """
+    SELECT version, n, id, body FROM effactor_outbox
+    WHERE sender = $1 AND receiver = $2 AND failure IS NULL ORDER BY version, n LIMIT $3
+"""
+_DELETE_ENTRIES: Final = """
+    DELETE FROM effactor_outbox
+    WHERE sender = $1 AND receiver = $2 AND (version, n) <= ($3, $4) AND failure IS NULL
+"""
+_SET_ASIDE: Final = """
+    UPDATE effactor_outbox SET failure = $5
+    WHERE sender = $1 AND receiver = $2 AND version = $3 AND n = $4
+"""
+_FORGET_CRASHES: Final = """
+    UPDATE effactor_channels SET crashes = 0 WHERE sender = $1 AND receiver = $2 AND crashes > 0
+"""
+_DELETE_CHANNEL: Final = "DELETE FROM effactor_channels WHERE sender = $1 AND receiver = $2"
+_RELEASE: Final = """
+    UPDATE effactor_channels SET holder = '', expires = $3 WHERE sender = $1 AND receiver = $2
+"""
+_RENEW: Final = """
+    UPDATE effactor_channels SET expires = $2 WHERE (sender, receiver) IN (
+        SELECT sender, receiver FROM effactor_channels WHERE holder {IN $1} {SKIP_LOCKED}
+    )
+"""
+_OTHER_CHANNELS: Final = """
+    SELECT needs, min(expires) FROM effactor_channels WHERE NOT (holder {IN $1})
+    GROUP BY needs ORDER BY needs
+"""
+_CLAIM: Final = """
+    UPDATE effactor_channels
+    SET crashes = crashes + CASE WHEN holder = '' THEN 0 ELSE 1 END, holder = $1, expires = $2
+    WHERE (sender, receiver) IN (
+        SELECT sender, receiver FROM effactor_channels
+        WHERE needs = $3 AND expires <= $4 AND NOT (holder {IN $5})
+        ORDER BY expires, sender, receiver LIMIT $6 {SKIP_LOCKED}
+    )
+    RETURNING sender, receiver, crashes
+"""
+
+
+class ChannelLease(NamedTuple):
+    """The right to deliver the entries of some channels.
+
+    Attributes:
+        holder: Unique for the transaction that has taken it.
+        expires: In seconds since 1970, by the clock of the holder.
+    """
+
+    holder: str
+    expires: float
+
+
+class NewEntry(NamedTuple):
+    """Something that a handler has sent.
+
+    Attributes:
+        receiver: Names the actor, topic or program.
+        needs: What a process must have to deliver it.
+        id: The id of the message or the run.
+        body: All that its delivery needs, encoded.
+    """
+
+    receiver: str
+    needs: str
+    id: str
+    body: str
+
+
+class OutboxEntry(NamedTuple):
+    """A stored entry: the *n*-th of the commit that gave its sender this *version*."""
+
+    version: int
+    n: int
+    id: str
+    body: str
+
+
+class HeldChannel(NamedTuple):
+    """A channel whose lease this process has taken.
+
+    Attributes:
+        holder: That of the lease.
+        crashes: How many holders in a row have vanished without delivering an entry.
+        entries: Its first entries, if they are known without reading them.
+    """
+
+    sender: str
+    receiver: str
+    needs: str
+    holder: str
+    crashes: int = 0
+    entries: Sequence[OutboxEntry] = ()
+
+
+class ChannelProgress(NamedTuple):
+    """What a holder has done since it has last read a channel.
+
+    Attributes:
+        last: The last entry that it is done with; None if there is none.
+        failure: Why that entry is set aside; None if it was delivered, as those before it were.
+    """
+
+    last: OutboxEntry | None = None
+    failure: str | None = None
+
+
+def add(
+    sender: str, version: int, entries: Sequence[NewEntry], lease: ChannelLease, now: float
+) -> Transaction[list[HeldChannel]]:
+    """Store entries, and return those of their channels that are new. They get the *lease*."""
+    by_receiver: dict[str, list[OutboxEntry]] = {}
+    needs: dict[str, str] = {}
+    rows: list[tuple[object, ...]] = []
+    for n, new in enumerate(entries):
+        receiver = as_key(new.receiver)
+        entry = OutboxEntry(version, n, as_key(new.id), new.body)
+        by_receiver.setdefault(receiver, []).append(entry)
+        needs[receiver] = new.needs
+        rows.append((sender, receiver, version, n, entry.id, now, entry.body))
+    opened: list[HeldChannel] = []
+    for receiver, added in by_receiver.items():
+        [[length]] = yield from execute(
+            _ENTER_CHANNEL, sender, receiver, needs[receiver], *lease, len(added)
+        )
+        if length == len(added):
+            opened.append(HeldChannel(sender, receiver, needs[receiver], lease.holder, 0, added))
+    yield from execute_many(_ADD_ENTRY, rows)
+    return opened
+
+
+def advance(
+    channel: HeldChannel, progress: ChannelProgress, limit: int
+) -> Transaction[list[OutboxEntry]]:
+    """Record progress, and return the next entries; none if the channel is empty or another's."""
+    key = (channel.sender, channel.receiver)
+    if not (yield from _record(channel, progress)):
+        return []
+    rows = yield from execute(_NEXT_ENTRIES, *key, limit)
+    if not rows:
+        yield from execute(_DELETE_CHANNEL, *key)
+    return [OutboxEntry(*row) for row in rows]
+
+
+def release(channel: HeldChannel, progress: ChannelProgress, now: float) -> Transaction[bool]:
+    """Record progress, and let any process claim the rest; return whether there is a rest."""
+    if not (yield from advance(channel, progress, 1)):
+        return False
+    yield from execute(_RELEASE, channel.sender, channel.receiver, now)
+    return True
+
+
+def _record(channel: HeldChannel, progress: ChannelProgress) -> Transaction[bool]:
+    """Delete what was delivered, and return whether the channel still has this holder."""
+    key = (channel.sender, channel.receiver)
+    holders = yield from execute(_LOCK_CHANNEL, *key)
+    last = progress.last
+    if last is not None:
+        if progress.failure is not None:
+            yield from execute(_SET_ASIDE, *key, last.version, last.n, as_text(progress.failure))
+        yield from execute(_DELETE_ENTRIES, *key, last.version, last.n)
+        if channel.crashes:
+            yield from execute(_FORGET_CRASHES, *key)
+    return bool(holders) and holders[0][0] == channel.holder
+
+
+def renew(holders: list[str], expires: float) -> Transaction[None]:
+    """Extend leases. A channel that is locked just now is left to the next renewal."""
+    yield from execute(_RENEW, holders, expires)
+
+
+def first_expiries(own_holders: list[str]) -> Transaction[dict[str, float]]:
+    """Return when the first lease of another holder ends, for each need that channels have."""
+    rows = yield from execute(_OTHER_CHANNELS, own_holders)
+    return {row[0]: row[1] for row in rows}
+
+
+def claim(
+    lease: ChannelLease, needs: str, expired_by: float, own_holders: list[str], limit: int
+) -> Transaction[list[HeldChannel]]:
+    """Take channels with this need whose leases end by a time."""
+    rows = yield from execute(_CLAIM, *lease, needs, expired_by, own_holders, limit)
+    channels = [
+        HeldChannel(sender, receiver, needs, lease.holder, crashes)
+        for sender, receiver, crashes in rows
+    ]
+    return sorted(channels)
