@@ -18,6 +18,10 @@ ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
     "simulated": lambda _: Engine("shop.db", {}, id="r"),
     "sqlite": lambda request: Engine(request.getfixturevalue("tmp_path") / "shop.db", {}),
     "postgres": lambda request: Engine(request.getfixturevalue("postgres_url"), {}),
+    "temporal": lambda request: Engine(
+        request.getfixturevalue("temporal_server").url_in_new_namespace(),
+        {"store": request.getfixturevalue("tmp_path") / "shop.db"},
+    ),
 }
 _WITHOUT_DURABLE = "run_free"  # its `Engine` is nowhere
 _QUICK = {"simulated", _WITHOUT_DURABLE}

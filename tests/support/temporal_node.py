@@ -32,6 +32,9 @@ _SETTINGS: Final = (
     "matching.numTaskqueueWritePartitions=1",
     'history.timerProcessorMaxTimeShift="10ms"',  # or a timer takes at least a second
     'history.workflowIdReuseMinimalInterval="0s"',  # or so does each `Again`
+    # Or each namespace gets a worker inside of the server, which no test needs.
+    "worker.enableScheduler=false",
+    "worker.enableNamespaceBatcher=false",
     # Or a task can go to a worker that has just left, and wait for its timeout of 10 s.
     "frontend.enableCancelWorkerPollsOnShutdown=true",
 )
@@ -96,6 +99,21 @@ class TemporalNode:
     def new_url(self) -> str:
         """Return the URL of a task queue that nobody has used."""
         return f"temporal://{self.address}/default/test-{uuid4().hex[:12]}"
+
+    def url_in_new_namespace(self) -> str:
+        """Return the URL of a task queue in a namespace of its own, where no id is taken."""
+        namespace = f"test-{uuid4().hex[:12]}"
+        asyncio.run(self._register(namespace))
+        return f"temporal://{self.address}/{namespace}/shop"
+
+    async def _register(self, namespace: str) -> None:
+        from temporalio.api.workflowservice.v1 import RegisterNamespaceRequest
+        from temporalio.client import Client
+
+        request = RegisterNamespaceRequest(namespace=namespace)
+        request.workflow_execution_retention_period.FromSeconds(86_400)
+        client = await Client.connect(self.address)
+        await client.workflow_service.register_namespace(request)
 
     def stop(self) -> None:
         """Kill it."""

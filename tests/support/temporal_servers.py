@@ -32,7 +32,8 @@ async def connected(url: str, **options: Any) -> Client:
         def configure_worker(self, config: Any) -> Any:
             return config | options
 
-    return await Client.connect(url.split("/")[2], plugins=[Options("options")])
+    address, namespace = url.split("/")[2:4]
+    return await Client.connect(address, namespace=namespace, plugins=[Options("options")])
 
 
 async def replay(url: str, ids: Iterable[str]) -> None:

@@ -47,6 +47,7 @@ class PermitRequest(NamedTuple):
         key: That of the step.
         process: Any text that differs between processes, whose code may differ.
         now: In seconds since 1970.
+        scope: Is stored before the name of the limit, and so keeps it apart from other engines'.
     """
 
     limit: Limit
@@ -54,6 +55,7 @@ class PermitRequest(NamedTuple):
     key: str
     process: str
     now: float
+    scope: str = ""
 
 
 class PermitReturn(NamedTuple):
@@ -71,6 +73,20 @@ class Grant(NamedTuple):
     limit_name: str
     ticket: str
     usable_at: float
+
+
+class PermitHolder(NamedTuple):
+    """A ticket that holds a permit.
+
+    Attributes:
+        number: That of its row. No other ticket ever has it.
+        is_announced: Whether its run has been told, for an engine that signals after the commit.
+        grant: The ticket.
+    """
+
+    number: int
+    is_announced: bool
+    grant: Grant
 
 
 class Taken(NamedTuple):
@@ -172,6 +188,13 @@ _FORGET_IDLE: Final = """
 _HOLDERS: Final = """
     SELECT run, limit_name, ticket, usable_at FROM effactor_tickets WHERE usable_at IS NOT NULL
 """
+_HOLDERS_TO_WATCH: Final = """
+    SELECT n, granted_by IS NULL, run, limit_name, ticket, usable_at
+    FROM effactor_tickets JOIN effactor_limits ON name = limit_name
+    WHERE usable_at IS NOT NULL AND (waiting > 0 OR granted_by IS NOT NULL)
+        AND limit_name >= $1 AND limit_name < $2
+    ORDER BY n
+"""
 
 
 def change(
@@ -195,7 +218,7 @@ def change(
         if row.adopt(request, has_new_tickets=bool(accepted)):
             accepted.append(request)
         else:
-            conflicts[request.key] = Limit(row.name, row.size, per=row.per)
+            conflicts[request.key] = Limit(request.limit.name, row.size, per=row.per)
     usable_at = yield from _add(row, accepted)
 
     others: list[Grant] = []
@@ -247,12 +270,25 @@ def holders() -> Transaction[list[Grant]]:
     return [Grant(*columns) for columns in (yield from execute(_HOLDERS))]
 
 
-def granted_by(limit_name: str, key: str) -> Transaction[list[Grant]]:
-    """List the holders that a step has served, for an engine that signals after the commit."""
-    rows = yield from execute(
-        f"{_HOLDERS} AND limit_name = $1 AND granted_by = $2", limit_name, key
-    )
-    return [Grant(*columns) for columns in rows]
+def holders_to_watch(scope: str) -> Transaction[list[PermitHolder]]:
+    """List the holders in a scope that have not been told, or for whose permits others wait."""
+    beyond = scope + "\U0010ffff"  # which is in no name: it is unprintable
+    rows = yield from execute(_HOLDERS_TO_WATCH, scope, beyond)
+    return [PermitHolder(n, bool(is_announced), Grant(*grant)) for n, is_announced, *grant in rows]
+
+
+def mark_announced(ticket: str) -> Transaction[None]:
+    """Note that the run of a holder has been told of its permit."""
+    yield from execute("UPDATE effactor_tickets SET granted_by = NULL WHERE ticket = $1", ticket)
+
+
+def revoke(grant: Grant, now: float) -> Transaction[list[Grant]]:
+    """Take back a permit that its run will never return, and serve the line."""
+    for columns in (yield from execute(_LOCK, grant.limit_name)):
+        row = _LimitRow(*columns)
+        yield from _remove(row, {grant.ticket: False}, now)
+        return (yield from _serve_and_save(row, grant.ticket))
+    return []
 
 
 def forget_idle(now: float, most: int = _PRUNED_AT_ONCE) -> Transaction[int]:
@@ -266,7 +302,7 @@ def forget_idle(now: float, most: int = _PRUNED_AT_ONCE) -> Transaction[int]:
 def _locked(request: PermitRequest) -> Transaction[_LimitRow]:
     limit = request.limit
     [columns] = yield from execute(
-        _LOCK_OR_CREATE, limit.name, limit.size, limit.per, request.process
+        _LOCK_OR_CREATE, request.scope + limit.name, limit.size, limit.per, request.process
     )
     return _LimitRow(*columns)
 

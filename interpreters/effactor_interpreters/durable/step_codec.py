@@ -19,7 +19,7 @@ from effactor.actors._ref import ActorRef, HowToStop
 from effactor.errors import Unencodable
 from effactor.programs._effects import Effect
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.run_steps import CancelRun, ReturnPermit, TakePermit
+from effactor_interpreters.durable.run_steps import ReturnPermit, TakePermit
 from effactor_interpreters.durable.step_catalog import StepCatalog
 from effactor_interpreters.durable.steps import STEPS
 from effactor_interpreters.storage.values.refusal import (
@@ -33,10 +33,8 @@ from effactor_interpreters.storage.values.values import undecodable
 if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import Programs
 
-# Not `StartRun`: the process that has its program encodes the call, with `run_to_start`.
-_KINDS: Final[dict[str, Any]] = {
-    kind.__name__: kind for kind in (*STEPS, CancelRun, TakePermit, ReturnPermit)
-}
+# Not `StartRun` and `CancelRun`: they are commands of the workflow, and no activities.
+_KINDS: Final[dict[str, Any]] = {kind.__name__: kind for kind in (*STEPS, TakePermit, ReturnPermit)}
 _NOT_LISTED: Final = (
     "on Temporal it travels by its name; define it at the top of a module of the programs and "
     "mention it in their code, or name it, or the object of a public method, in shared="
@@ -44,7 +42,6 @@ _NOT_LISTED: Final = (
 # The classes of the fields of steps and of `SendOptions` that are plain data, by name.
 _FIELD_CLASSES: Final[dict[str, tuple[type[Any], ...]]] = {
     "args": (tuple,),
-    "child": (str,),
     "correlation_id": (str, NoneType),
     "headers": (dict,),
     "id": (str, NoneType),

@@ -106,7 +106,7 @@ CREATE TABLE IF NOT EXISTS effactor_tickets (
     run text {BYTEWISE},
     taken float8,
     usable_at float8,  -- from when it may use its permit, or NULL while it has none
-    granted_by text  -- the key of the step that has served it
+    granted_by text  -- the key of the step that has served it; on Temporal, until it is signaled
 );
 CREATE INDEX IF NOT EXISTS effactor_tickets_line ON effactor_tickets (limit_name, n)
     WHERE usable_at IS NULL;

@@ -21,8 +21,18 @@ from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
 from effactor_interpreters.durable.engine import take_turns
 from effactor_interpreters.durable.events import JournalEvent, Reaction
-from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.performer import StepOutcome, StepStuck
+from effactor_interpreters.durable.run_steps import (
+    CancelRun,
+    ReturnPermit,
+    StartRun,
+    TakePermit,
+    exit_signal,
+    run_to_start,
+    succeeded,
+)
 from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import (
     IN_JOURNAL,
@@ -42,11 +52,13 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.durable.temporal.history import PendingStep
+    from effactor_interpreters.durable.temporal.limits import StoredLimits
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
 
 _MAX_LOSSES: Final = 5
 # Bytes of the steps in flight. Temporal takes 2,000 activities, and 4 MiB of commands at once.
 _MAX_BYTES_IN_FLIGHT: Final = 1_800_000
+_MAX_CHILDREN: Final = 2_000  # unfinished child workflows that Temporal allows one workflow
 _MAX_TIMER_DELAYS: Final = 100  # decisions with new steps, for which a due timer waits
 _DOWNTIME: Final = 10.0  # seconds after which a step or an outcome is taken to predate a downtime
 # Seconds until a held timer is looked at again. Each look adds events to the history.
@@ -65,6 +77,7 @@ class WorkerState:
         connection: To its task queue.
         step_codec: Encodes and decodes steps.
         opened_at: When the worker was started.
+        limits: None if it has no store.
         refused: The keys of the steps that this code cannot perform.
         errors: What the latest failed steps have raised here, by key. Frames cannot be stored.
         replaying: Is held for one slice of a replay, so the loop has a turn between any two.
@@ -74,6 +87,7 @@ class WorkerState:
     connection: TemporalConnection
     step_codec: StepCodec
     opened_at: float
+    limits: StoredLimits | None
     refused: set[str] = field(default_factory=set[str])
     errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
     replaying: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -83,6 +97,14 @@ class WorkerState:
         self.errors[key] = error
         if len(self.errors) > _MAX_ERRORS:
             del self.errors[next(iter(self.errors))]
+
+
+@dataclass(slots=True)
+class _Orders:
+    """What a decision starts. The children are by their ids."""
+
+    steps: list[StepOrder] = field(default_factory=list[StepOrder])
+    children: dict[str, ChildOrder] = field(default_factory=dict[str, ChildOrder])
 
 
 @final
@@ -238,11 +260,13 @@ class Decider:
     def _conclude(
         self, machine: Machine, state: WorkflowState, now: float, *, is_held: bool
     ) -> WorkflowDecision:
-        # A step that cannot be encoded fails at once, and the program may then begin others.
+        # Some steps end at once, and the program may then begin others.
+        cancelled_children: list[str] = []
         while True:
             self._update_steps(machine)
             number = machine.next_number
-            started = self._orders(machine, state, now)
+            cancelled_children += self._cancel_children(machine, now)
+            orders = self._orders(machine, state, now)
             if machine.next_number == number:
                 break
         cancelled = [
@@ -259,23 +283,39 @@ class Decider:
             hold = min(max(overdue / 2, _SHORTEST_HOLD), _LONGEST_HOLD)
             alarm = now + hold
             delays = _timer_delays(state)
-            if started:
+            if orders.steps or orders.children:
                 delays += 1
         return WorkflowDecision(
             at=now,
             taken=list(state.inbox),
             events=[self._decided(event, state) for event in machine.take_events()],
             cancelled=cancelled,
-            started=started,
+            started=orders.steps,
+            children=list(orders.children.values()),
+            cancelled_children=cancelled_children,
             alarm=alarm,
             timer_delays=delays,
             waits=[wait.describe() for wait in machine.waits()],
+            unread_names=machine.unread_names(),
+            progress=None if machine.progress == state.progress else machine.progress,
             ending=machine.ending,
             again=machine.again,
             unread=[event.number for event in machine.unread()] if has_ended else [],
         )
 
-    def _orders(self, machine: Machine, state: WorkflowState, now: float) -> list[StepOrder]:
+    def _cancel_children(self, machine: Machine, now: float) -> list[str]:
+        """Complete each `CancelRun`, whose command is stored with the decision; return the ids."""
+        outcome = succeeded(self._worker.environment.programs.values, None)
+        children: list[str] = []
+        for step in self._steps.values():
+            if isinstance(step.operation, CancelRun) and machine.is_open(step.position):
+                # After its exit, the id may be that of a run which an operator has restarted.
+                if not machine.count_unread(exit_signal(step.operation.child)):
+                    children.append(step.operation.child)
+                machine.complete(step.position, outcome, now)
+        return children
+
+    def _orders(self, machine: Machine, state: WorkflowState, now: float) -> _Orders:
         """Choose the steps to start. What exceeds the limit waits for a later decision."""
         running = {
             position: step
@@ -285,29 +325,64 @@ class Decider:
         if any(
             step.is_cancelled or position not in self._steps for position, step in running.items()
         ):
-            return []
+            return _Orders()
         free_bytes = _MAX_BYTES_IN_FLIGHT - sum(step.size for step in running.values())
-        orders: list[StepOrder] = []
+        orders = _Orders()
         for step in self._steps.values():
             if step.position in running or not machine.is_open(step.position):
                 continue
+            order: StepOrder | ChildOrder | None
             try:
-                order = self._order(step, state)
+                if isinstance(step.operation, StartRun):
+                    order = self._child_order(step, state, orders)
+                else:
+                    order = self._order(step, state)
             except Unencodable as error:
                 died = Died(Unencodable(step.text, error.reason))
                 body = self._worker.environment.programs.values.dumps_exit(died)
                 machine.complete(step.position, StepOutcome(body), now)
                 continue
+            if order is None:
+                continue
             free_bytes -= order.size
             if free_bytes < 0:
                 break
-            orders.append(order)
+            if isinstance(order, ChildOrder):
+                orders.children[order.id] = order
+            else:
+                orders.steps.append(order)
         return orders
+
+    def _child_order(
+        self, step: DurableStep, state: WorkflowState, orders: _Orders
+    ) -> ChildOrder | None:
+        """Make the order for a `StartRun`; None if that has to wait for another child."""
+        if len(state.children) >= _MAX_CHILDREN and not any(state.children.values()):
+            raise RunStuck(
+                self._run,
+                f"{_MAX_CHILDREN} runs of its free_start have not ended, and Temporal allows no "
+                "more; it continues when one ends; start fewer before each Again, or start them "
+                "from several child runs",
+            )
+        if len(state.children) + len(state.starting) + len(orders.children) >= _MAX_CHILDREN:
+            return None
+        try:
+            new = run_to_start(step, self._worker.environment.programs)
+        except StepStuck as stuck:
+            raise RunStuck(self._run, str(stuck)) from None
+        if new.id in state.starting or new.id in orders.children:
+            return None
+        assert isinstance(step.operation, StartRun)
+        return ChildOrder(step.position, new.id, new.call, step.operation.is_awaited)
 
     def _order(self, step: DurableStep, state: WorkflowState) -> StepOrder:
         operation = self._worker.step_codec.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
         order = StepOrder(step.position, step.key, step.text, operation, step.trace, lack is None)
+        if isinstance(step.operation, TakePermit):
+            order = order._replace(ticket=step.key)
+        elif isinstance(step.operation, ReturnPermit):
+            order = order._replace(ticket=step.operation.ticket)
         news = _news_of_open_step(state, step.position)
         if news is None:
             return order
@@ -341,7 +416,8 @@ def _is_outcome(state: WorkflowState, news: StepNews) -> bool:
 
 def _is_retried(state: WorkflowState) -> bool:
     """Tell whether somebody asks for another attempt, as any signal or the cancellation does."""
-    return any(isinstance(news, SignalNews | CancelNews) for news in state.inbox.values())
+    is_cancelled = any(isinstance(news, CancelNews) for news in state.inbox.values())
+    return is_cancelled or bool(state.user_signals())
 
 
 def _losses(state: WorkflowState, news: StepNews) -> int:

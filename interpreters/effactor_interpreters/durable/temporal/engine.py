@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import math
 import time
 from collections import Counter
 from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, final
 
 from temporalio.api.workflowservice import v1 as service
@@ -18,16 +19,24 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
-from effactor.programs._exits import Died, Interrupted
-from effactor_interpreters.durable.engine import RunSnapshot, RunStatus, StartedRun, not_failed
+from effactor_interpreters.durable.engine import (
+    RunSnapshot,
+    RunStatus,
+    StartedRun,
+    decode_progress,
+    not_failed,
+)
 from effactor_interpreters.durable.events import JournalEvent, to_json
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.restarts import plan_restart
 from effactor_interpreters.durable.state_machine import DAMAGED
 from effactor_interpreters.durable.step_codec import StepCodec
+from effactor_interpreters.durable.temporal import listing, memo
+from effactor_interpreters.durable.temporal.children import exit_after
 from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
-from effactor_interpreters.durable.temporal.history import WorkflowReader
+from effactor_interpreters.durable.temporal.history import WorkflowReader, child_to_begin_anew
+from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
@@ -35,6 +44,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     RestartOrder,
     SignalNews,
     StartNews,
+    digest_of_key,
 )
 
 if TYPE_CHECKING:
@@ -55,8 +65,7 @@ _STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
     WorkflowExecutionStatus.CANCELED: "cancelled",
     WorkflowExecutionStatus.TERMINATED: "cancelled",
 }
-_RUNNING: Final = "ExecutionStatus = 'Running'"
-_ALL: Final = "ExecutionStatus != 'ContinuedAsNew'"
+_LISTED_UNREAD: Final = 20
 # Seconds between two looks at a run for which a caller waits, to see whether it is stuck.
 _FIRST_POLL_INTERVAL: Final = 1.0
 _MAX_POLL_INTERVAL: Final = 30.0
@@ -76,7 +85,7 @@ class TemporalEngine:
         self._environment = environment
         self._connection = TemporalConnection(where, queue)
         self._worker: TemporalWorker | None = None
-        self._review: asyncio.Task[None] | None = None
+        self._background: list[asyncio.Task[None]] = []
         self._awaited = Counter[str]()
 
     # ------------------------------------------------------------ the worker
@@ -86,8 +95,12 @@ class TemporalEngine:
         async with self._connection.client(CONNECT_TIMEOUT) as client:
             request = service.DescribeNamespaceRequest(namespace=self._connection.namespace)
             await client.workflow_service.describe_namespace(request)
-        step_codec = StepCodec(self._environment.programs)
-        state = WorkerState(self._environment, self._connection, step_codec, time.time())
+        programs = self._environment.programs
+        limits = None
+        if actors is not None:
+            limits = StoredLimits(actors.database, self._connection, programs.values)
+        step_codec = StepCodec(programs)
+        state = WorkerState(self._environment, self._connection, step_codec, time.time(), limits)
         worker = TemporalWorker(client, state, self._awaited)
         try:
             await worker.started()
@@ -95,7 +108,9 @@ class TemporalEngine:
             worker.leave()
             raise
         self._worker = worker
-        self._review = asyncio.create_task(self._review_runs(state))
+        self._background = [asyncio.create_task(self._review_runs(state))]
+        if limits is not None:
+            self._background.append(asyncio.create_task(limits.keep_repairing()))
 
     async def suspend(self, grace_period: float) -> None:
         """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
@@ -111,20 +126,20 @@ class TemporalEngine:
 
     def interrupt(self) -> None:
         """Start no more steps, and cancel those in flight now."""
-        if self._worker is None or self._review is None:
+        if self._worker is None:
             return
         self._worker.leave()
-        for task in self._review, *self._worker.step_tasks():
+        for task in *self._background, *self._worker.step_tasks():
             if not task.cancelling():
                 task.cancel()
 
     async def close(self, *, is_orderly: bool) -> None:
         """Wait until the worker has reported its last outcomes, and has ended."""
-        if self._worker is None or self._review is None:
+        if self._worker is None:
             return
         self.interrupt()
         try:
-            await asyncio.wait([self._review, *self._worker.step_tasks()])
+            await asyncio.wait([*self._background, *self._worker.step_tasks()])
             await self._worker.close()
         finally:
             self._worker = None
@@ -140,7 +155,7 @@ class TemporalEngine:
         for pause in 0, _LISTING_DELAY:
             await asyncio.sleep(pause)
             try:
-                for workflow in await self._list(_RUNNING):
+                for workflow in await self._list(listing.RUNNING):
                     if (
                         workflow.id not in reviewed
                         and workflow.start_time.timestamp() < state.opened_at
@@ -172,30 +187,30 @@ class TemporalEngine:
 
     async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
         """Start a run, unless this id has one."""
-        memo = {"call": call.text, "digest": call.digest}
+        inputs = [payload_of(call.body)]
         policy = WorkflowIDReusePolicy.REJECT_DUPLICATE
-        if await self._start_workflow(run, call.name, payload_of(call.body), memo, policy):
+        if await self._start_workflow(run, call.name, inputs, memo.first_memo(call), policy):
             return StartedRun(call.text, call.digest)
         description = await self._connection.describe(run)
         if description.task_queue != self._connection.queue:
             return StartedRun(f"a run of the task queue {quoted(description.task_queue)}", "")
-        memo = dict(await description.memo())
-        text = str(memo.get("call", "a workflow that Durable has not started"))
-        return StartedRun(text, str(memo.get("digest")), _state_of(description) == "failed")
+        text = await description.memo_value(memo.CALL, "a workflow that Durable has not started")
+        digest = await description.memo_value(memo.DIGEST, None)
+        return StartedRun(str(text), str(digest), _state_of(description) == "failed")
 
     async def _start_workflow(
         self,
         run: str,
         name: str,
-        argument: RawValue,
-        memo: dict[str, Any],
+        inputs: list[RawValue],
+        notes: dict[str, object],
         policy: WorkflowIDReusePolicy,
     ) -> bool:
         queue = self._connection.queue
         try:
             async with self._connection.client() as client:
                 await client.start_workflow(
-                    name, argument, id=run, task_queue=queue, id_reuse_policy=policy, memo=memo
+                    name, args=inputs, id=run, task_queue=queue, id_reuse_policy=policy, memo=notes
                 )
         except WorkflowAlreadyStartedError:
             return False
@@ -214,15 +229,35 @@ class TemporalEngine:
             )
         if _state_of(description) != "failed":
             raise not_failed(run, (await self.status(run)).state)
-        events = await reader.failed_journal()
+        failed = await reader.workflow_state()
+        events = reader.failed_journal(failed)
         seed = self._environment.system.world.identity()
-        order = RestartOrder(description.run_id, at, seed, max(time.time(), events[-1].at))
-        plan_restart(run, events, at, seed=seed, now=order.now)  # raises here, not in a worker
-        argument = payload_of(to_json(order), is_restart=True)
-        memo = dict(await description.memo())
+        now = max(time.time(), events[-1].at)
+        plan = plan_restart(run, events, at, seed=seed, now=now)  # raises here, not in a worker
+        mended = await self._mended_children(run, plan.added)
+        order = RestartOrder(description.run_id, at, seed, now, mended)
+        inputs = [payload_of(to_json(order), is_restart=True), *failed.carried_keys()]
+        notes = await memo.memo_for_restart(description)
         policy = WorkflowIDReusePolicy.ALLOW_DUPLICATE_FAILED_ONLY
-        if not await self._start_workflow(run, description.workflow_type, argument, memo, policy):
+        if not await self._start_workflow(run, description.workflow_type, inputs, notes, policy):
             raise not_failed(run, "running")  # another operator was quicker
+
+    async def _mended_children(self, parent: str, added: list[JournalEvent]) -> list[str]:
+        """Find the children that would begin anew, but that an operator has restarted."""
+        mended: list[str] = []
+        for child in filter(None, map(child_to_begin_anew, added)):
+            try:
+                state = _state_of(await self._connection.describe(child))
+            except LookupError:  # it was deleted
+                continue
+            if state == "succeeded":
+                mended.append(child)
+            elif state == "running":  # its new workflow is no child, and cannot become one
+                raise ValueError(
+                    f"restart: the child {quoted(child)} of the run {quoted(parent)} was "
+                    "restarted, and has not ended; wait for its end, and call restart again"
+                )
+        return mended
 
     async def result(self, run: str) -> str:
         """Wait for the encoded exit of a run."""
@@ -250,17 +285,11 @@ class TemporalEngine:
                 ended.exception()  # or asyncio would log it
 
     async def _exit_body(self, run: str) -> str:
-        values = self._environment.programs.values
         try:
             async with self._connection.workflow(run, seconds=None) as handle:
                 return text_in(await handle.result())
         except WorkflowFailureError as error:
-            if isinstance(error.cause, ApplicationError) and error.cause.details:
-                return json.dumps(error.cause.details[0])
-            if _state_of(await self._connection.describe(run)) == "cancelled":
-                return values.dumps_exit(Interrupted())
-            defect = RuntimeError(f"Temporal has ended the run: {error.cause}")
-            return values.dumps_exit(Died(defect))
+            return exit_after(run, error.cause)
 
     async def _raise_if_stuck(self, run: str) -> None:
         reader = await WorkflowReader.of(self._connection, run)
@@ -277,13 +306,16 @@ class TemporalEngine:
     # ------------------------------------------------------------ signals and cancellations
 
     async def signal(self, run: str, name: str, body: str, key: str | None = None) -> bool:
-        """Store a signal; return False if the run has ended."""
+        """Store a signal, once for each *key*; return False if the run has ended without it."""
         if _state_of(await self._connection.describe(run)) == "running":
             with suppress(LookupError):
                 async with self._connection.workflow(run) as handle:
-                    await handle.signal(name, SignalNews(name, body).payload())
+                    await handle.signal(name, SignalNews(name, body).payload(key))
                 return True
-        return False
+        if key is None:
+            return False
+        reader = await WorkflowReader.of(self._connection, run)
+        return digest_of_key(key) in (await reader.workflow_state()).signal_keys
 
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""
@@ -304,36 +336,31 @@ class TemporalEngine:
 
     # ------------------------------------------------------------ reading
 
-    def _query(self, condition: str) -> str:
-        return f"TaskQueue = {json.dumps(self._connection.queue)} AND {condition}"
-
     async def _list(self, condition: str) -> list[WorkflowExecution]:
-        """List workflows, the oldest first. A run that was restarted has several."""
-        async with self._connection.client(None) as client:
-            workflows = [
-                workflow async for workflow in client.list_workflows(self._query(condition))
-            ]
-        return sorted(workflows, key=lambda workflow: workflow.start_time)
+        return await listing.list_workflows(self._connection, condition)
 
     async def status(self, run: str) -> RunStatus:
         """Return the status of a run."""
-        reader = await WorkflowReader.of(self._connection, run)
+        return await self._status_of(await WorkflowReader.of(self._connection, run))
+
+    async def _status_of(self, reader: WorkflowReader) -> RunStatus:
         description = reader.description
-        state = _state_of(description)
-        changed = description.close_time or description.start_time
-        waits: list[str] = []
-        reason = ""
-        if state == "running":
-            reason = await reader.stuck_reason()
-            if reason:
-                state = "stuck"
-            elif (last := await reader.last_decision()) is not None:
-                waits = last.waits
-                changed = changed.fromtimestamp(last.at, changed.tzinfo)
-        elif state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
-            reason = await self._reason_of_end(run, description.run_id)
-        call = str(await description.memo_value("call", description.workflow_type))
-        return RunStatus(run, call, state, description.start_time, changed, tuple(waits), reason)
+        values = self._environment.programs.values
+        status = RunStatus(
+            description.id,
+            str(await description.memo_value(memo.CALL, description.workflow_type)),
+            _state_of(description),
+            started=await memo.start_of_run(description),
+            changed=description.close_time or description.start_time,
+            waits=(),
+            reason="",
+            progress=decode_progress(await memo.progress_of(description), values),
+        )
+        if status.state == "running":
+            return await _with_latest_decision(status, reader)
+        if status.state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
+            return replace(status, reason=await self._reason_of_end(status.id, description.run_id))
+        return status
 
     async def _reason_of_end(self, run: str, execution: str) -> str:
         try:
@@ -348,18 +375,24 @@ class TemporalEngine:
 
     async def statuses(self, selection: RunFilter) -> list[RunStatus]:
         """Return the status of each selected run, in the order of their start."""
-        state = selection.state
-        listed = await self._list(_RUNNING if state in {"running", "stuck"} else _ALL)
         statuses: list[RunStatus] = []
-        for run in dict.fromkeys(workflow.id for workflow in listed):
+        for listed in await listing.list_runs(self._connection, selection):
+            if len(statuses) == selection.limit:
+                break
             with suppress(LookupError):  # deleted meanwhile
-                statuses.append(await self.status(run))
-        return [status for status in statuses if state is None or status.state == state]
+                reader = await WorkflowReader.of(self._connection, listed.id)
+                if selection.program in {None, reader.description.workflow_type}:
+                    status = await self._status_of(reader)
+                    if selection.state in {None, status.state}:
+                        # The next page is compared with the time in the list, which may be rounded.
+                        statuses.append(replace(status, started=listed.started))
+        return statuses
 
     async def counts(self) -> dict[str, int]:
         """Count the workflows in each state, with one request. Stuck runs count as running."""
         async with self._connection.client() as client:
-            counted = await client.count_workflows(self._query(f"{_ALL} GROUP BY ExecutionStatus"))
+            condition = f"{listing.ALL} GROUP BY ExecutionStatus"
+            counted = await client.count_workflows(listing.query_of(self._connection, condition))
         counts: dict[str, int] = dict.fromkeys(("failed", *_STATES.values()), 0)
         for group in counted.groups:
             status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
@@ -368,7 +401,7 @@ class TemporalEngine:
 
     async def unfinished_ids(self) -> list[str]:
         """List the runs that are running or stuck; the oldest first."""
-        return [workflow.id for workflow in await self._list(_RUNNING)]
+        return [workflow.id for workflow in await self._list(listing.RUNNING)]
 
     async def snapshot(self, run: str) -> RunSnapshot | None:
         """Read a run; None if it has ended. Raise `RunStuck` if it cannot be read."""
@@ -381,7 +414,7 @@ class TemporalEngine:
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Have old ended runs deleted, and delete old replies; return the number of runs."""
         before = time.time() - seconds
-        listed = await self._list(_ALL)
+        listed = await self._list(listing.ALL)
         latest = {workflow.id: workflow for workflow in listed}
         old = {run for run, workflow in latest.items() if _closed_at(workflow) <= before}
         until = before
@@ -414,6 +447,22 @@ def _state_of(workflow: WorkflowExecution) -> State:
 
 def _closed_at(workflow: WorkflowExecution) -> float:
     return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
+
+
+async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> RunStatus:
+    """Complete the status of an unfinished run."""
+    reason = await reader.stuck_reason()
+    if reason:
+        status = replace(status, state="stuck", reason=reason)
+        if reader.has_failing_task:
+            return status  # perhaps because its history cannot be decoded
+    decision, unread = await reader.latest_decision()
+    if decision is not None:
+        unread = decision.unread_names + unread
+        status = replace(status, changed=datetime.fromtimestamp(decision.at, UTC))
+        if not reason:
+            status = replace(status, waits=tuple(decision.waits))
+    return replace(status, unread_signals=tuple(dict.fromkeys(unread))[:_LISTED_UNREAD])
 
 
 async def _checked_state(reader: WorkflowReader) -> WorkflowState:

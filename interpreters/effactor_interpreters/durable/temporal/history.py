@@ -6,23 +6,28 @@ import asyncio
 import json
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, final
 
-from temporalio.api.enums.v1 import EventType, PendingActivityState
+from temporalio.api.enums.v1 import (
+    EventType,
+    PendingActivityState,
+    StartChildWorkflowExecutionFailedCause,
+)
 from temporalio.api.workflowservice.v1 import GetWorkflowExecutionHistoryReverseRequest
 from temporalio.common import RawValue
 from temporalio.converter import (
     ActivitySerializationContext,
-    SerializationContext,
     WorkflowSerializationContext,
 )
 
 from effactor._quoting import quoted
-from effactor_interpreters.durable.events import JournalEvent
+from effactor_interpreters.durable.events import BEGIN_ANEW, EXIT_SIGNAL, JournalEvent
 from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.temporal import memo
+from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
+from effactor_interpreters.durable.temporal.payloads import text_in
 from effactor_interpreters.durable.temporal.workflow_state import (
     COPY_JOURNAL,
     DECIDE,
     STEP,
-    SignalNews,
     StepNews,
     WorkflowDecision,
     WorkflowState,
@@ -79,6 +84,18 @@ class PendingStep(NamedTuple):
     heartbeat_at: float
 
 
+class LatestDecision(NamedTuple):
+    """The end of a history.
+
+    Attributes:
+        decision: None if the workflow has none yet.
+        later_signals: The names of the users' signals that have come since.
+    """
+
+    decision: WorkflowDecision | None
+    later_signals: list[str]
+
+
 class _ScheduledActivity(NamedTuple):
     name: str
     id: str
@@ -121,15 +138,18 @@ class WorkflowReader:
         async with self._connection.workflow(description.id, description.run_id, None) as handle:
             async for event in handle.fetch_history_events():
                 if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
-                    inputs = event.workflow_execution_started_event_attributes.input.payloads
-                    state = WorkflowState.of_inputs(
-                        description.workflow_type, await self._decoded(inputs)
-                    )
+                    state = await self._first_state(event)
                 else:
                     await self._add(event, state, scheduled)
                 if event.event_id % _EVENTS_AT_ONCE == 0:
                     await asyncio.sleep(0)
         return state
+
+    async def _first_state(self, event: HistoryEvent) -> WorkflowState:
+        started = event.workflow_execution_started_event_attributes
+        inputs = await self._decoded(started.input.payloads)
+        is_awaited = memo.AWAITED in started.memo.fields
+        return WorkflowState.of_inputs(started.workflow_type.name, inputs, is_awaited=is_awaited)
 
     async def _add(
         self, event: HistoryEvent, state: WorkflowState, scheduled: dict[int, _ScheduledActivity]
@@ -167,7 +187,42 @@ class WorkflowReader:
                     heartbeat = await self._decoded(details, activity, are_raw=False)
                     state.receive_step(StepNews.of_timeout(activity.id, heartbeat))
             case _:
+                await self._add_of_child(event, state)
+
+    async def _add_of_child(self, event: HistoryEvent, state: WorkflowState) -> None:
+        match event.event_type:
+            case EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_STARTED:
+                state.receive_start(_child_in(event), "started")
+            case EventType.EVENT_TYPE_START_CHILD_WORKFLOW_EXECUTION_FAILED:
+                refusal = event.start_child_workflow_execution_failed_event_attributes
+                cause_name = StartChildWorkflowExecutionFailedCause.Name(refusal.cause)
+                exists = cause_name.endswith("WORKFLOW_ALREADY_EXISTS")
+                state.receive_start(refusal.workflow_id, "exists" if exists else "refused")
+            case EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_COMPLETED:
+                child = _child_in(event)
+                payloads = event.child_workflow_execution_completed_event_attributes.result.payloads
+                [result] = await self._converter_of(child).decode(payloads, [RawValue])
+                state.receive_exit(child, text_in(result))
+            case EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_FAILED:
+                child = _child_in(event)
+                failure = event.child_workflow_execution_failed_event_attributes.failure
+                cause = await self._converter_of(child).decode_failure(failure)
+                state.receive_exit(child, exit_after(child, cause))
+            case (
+                EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_CANCELED
+                | EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_TERMINATED
+            ):
+                state.receive_exit(_child_in(event), interrupted_exit())
+            case EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_TIMED_OUT:
+                child = _child_in(event)
+                state.receive_exit(child, exit_after(child, None))
+            case _:
                 pass
+
+    def _converter_of(self, run: str) -> DataConverter:
+        namespace = self._connection.namespace
+        context = WorkflowSerializationContext(namespace=namespace, workflow_id=run)
+        return self._converter.with_context(context)
 
     async def _decision_in_marker(self, event: HistoryEvent) -> WorkflowDecision | None:
         marker = event.marker_recorded_event_attributes
@@ -187,13 +242,10 @@ class WorkflowReader:
     ) -> list[Any]:
         """Decode payloads of the workflow or an activity; a codec may have a key for each."""
         description = self.description
-        namespace = self._connection.namespace
-        context: SerializationContext = WorkflowSerializationContext(
-            namespace=namespace, workflow_id=description.id
-        )
+        converter = self._converter_of(description.id)
         if activity is not None:
             context = ActivitySerializationContext(
-                namespace=namespace,
+                namespace=self._connection.namespace,
                 workflow_id=description.id,
                 workflow_type=description.workflow_type,
                 activity_type=activity.name,
@@ -201,15 +253,24 @@ class WorkflowReader:
                 activity_task_queue=description.task_queue,
                 is_local=is_local,
             )
+            converter = self._converter.with_context(context)
         hints: list[type] | None = [RawValue] * len(payloads) if are_raw else None
-        return await self._converter.with_context(context).decode(payloads, hints)
+        return await converter.decode(payloads, hints)
 
-    async def last_decision(self) -> WorkflowDecision | None:
+    async def latest_decision(self) -> LatestDecision:
         """Return the latest decision. Mostly, only the end of the history is read."""
         remote_results: dict[int, HistoryEvent] = {}  # by the id of the event that scheduled it
+        names: list[str] = []  # the latest first
+        decision = None
         async for event in self._events_backwards():
-            decision = None
-            if event.event_type == EventType.EVENT_TYPE_MARKER_RECORDED:
+            if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
+                alone = WorkflowState()
+                await self._add(event, alone, {})
+                names += [signal.name for signal in alone.user_signals()]
+            elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
+                carried = (await self._first_state(event)).user_signals()
+                names += [signal.name for signal in reversed(carried)]
+            elif event.event_type == EventType.EVENT_TYPE_MARKER_RECORDED:
                 decision = await self._decision_in_marker(event)
             elif event.event_type == EventType.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
                 completed = event.activity_task_completed_event_attributes
@@ -221,8 +282,8 @@ class WorkflowReader:
                     [value] = await self._decoded(result.result.payloads, activity)
                     decision = WorkflowDecision.of_result(value)
             if decision is not None:
-                return decision
-        return None
+                break
+        return LatestDecision(decision, names[::-1])
 
     async def _events_backwards(self) -> AsyncIterator[HistoryEvent]:
         request = GetWorkflowExecutionHistoryReverseRequest(
@@ -242,9 +303,8 @@ class WorkflowReader:
 
     # ------------------------------------------------------------ restarts
 
-    async def failed_journal(self) -> list[JournalEvent]:
-        """Return the journal of a failed workflow, with its end."""
-        state = await self.workflow_state()
+    def failed_journal(self, state: WorkflowState) -> list[JournalEvent]:
+        """Return the journal in the state of this failed workflow, with its end."""
         last = state.last
         if last is None or last.ending is None or last.ending.state != "failed":
             raise ValueError(
@@ -252,9 +312,9 @@ class WorkflowReader:
                 "but was ended by Temporal; start a run with another id"
             )
         events = list(state.journal)
-        for news in state.inbox.values():
+        for news in state.user_signals():
             # They came while the run waited for its cancelled steps, and a restart delivers them.
-            if isinstance(news, SignalNews) and not news.is_foreign:
+            if not news.is_foreign:
                 what = f"signal {quoted(news.name)}"
                 events.append(
                     JournalEvent(len(events), last.at, "signal", news.name, what, news.body)
@@ -265,9 +325,18 @@ class WorkflowReader:
         """Return the journal with which this workflow continues a failed one."""
         run = self.description.id
         failed = await WorkflowReader.of(self._connection, run, order.execution)
-        events = await failed.failed_journal()
+        events = failed.failed_journal(await failed.workflow_state())
         plan = plan_restart(run, events, order.at, seed=order.seed, now=order.now)
-        return plan.applied_to(events)
+        added = [await self._with_later_exit(event, order) for event in plan.added]
+        return plan._replace(added=added).applied_to(events)
+
+    async def _with_later_exit(self, event: JournalEvent, order: RestartOrder) -> JournalEvent:
+        """A child that an operator has restarted with success must not begin anew."""
+        child = child_to_begin_anew(event)
+        if child is None or child not in order.mended_children:
+            return event
+        async with self._connection.workflow(child) as handle:
+            return event._replace(body=text_in(await handle.result()))
 
     # ------------------------------------------------------------ what is pending
 
@@ -318,6 +387,18 @@ class WorkflowReader:
             if message:
                 return f"Temporal cannot run its workflow: {json.dumps(message)}"
         return ""
+
+
+def child_to_begin_anew(event: JournalEvent) -> str | None:
+    """Return the id of the child that an event of a restart's plan replaces, if any."""
+    if event.kind == "signal" and event.key.startswith(EXIT_SIGNAL) and event.body == BEGIN_ANEW:
+        return event.key.removeprefix(EXIT_SIGNAL)
+    return None
+
+
+def _child_in(event: HistoryEvent) -> str:
+    attributes = getattr(event, str(event.WhichOneof("attributes")))
+    return str(attributes.workflow_execution.workflow_id)
 
 
 def _add_result(state: WorkflowState, activity: _ScheduledActivity, result: RawValue) -> None:

@@ -28,7 +28,9 @@ from effactor._quoting import quoted
 from effactor.errors import StoreFailed, Undecodable
 from effactor_interpreters.durable.events import to_json
 from effactor_interpreters.durable.performer import LOG, OutcomeUnstorable, StepStuck
+from effactor_interpreters.durable.run_steps import PermitStep
 from effactor_interpreters.durable.steps import DurableStep
+from effactor_interpreters.durable.temporal.limits import no_store, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.system_loop import Handover
 from effactor_interpreters.fibers.fiber import described
@@ -36,6 +38,7 @@ from effactor_interpreters.fibers.fiber import described
 if TYPE_CHECKING:
     from temporalio.common import RawValue
 
+    from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.temporal.decider import WorkerState
     from effactor_interpreters.durable.temporal.history import StepPhase
     from effactor_interpreters.durable.temporal.system_loop import SystemLoop
@@ -82,8 +85,7 @@ class StepActivity:
         info = activity.info()
         label = label_of(operation)
         began = time.monotonic()
-        run = key.rsplit("/", 2)[0]  # a key is run, seed and position
-        if run != info.workflow_id:
+        if run_of(key) != info.workflow_id:
             raise ApplicationError("this is not a step of its workflow", non_retryable=True)
         if self._worker.opened_at <= label.get("unstorable_at", 0):
             raise not_now("this step waits for a newer worker")
@@ -154,7 +156,7 @@ class StepActivity:
         if self.is_leaving:
             return _Performed("interrupted")
         try:
-            outcome = await self._worker.environment.performer.perform(self._step(key, operation))
+            outcome = await self._outcome_of(self._step(key, operation))
         except OutcomeUnstorable as stuck:
             return _Performed("unstorable", str(stuck))
         except (Undecodable, StepStuck) as stuck:
@@ -170,6 +172,13 @@ class StepActivity:
         if outcome.error is not None:
             self._worker.remember_error(key, outcome.error)
         return _Performed("outcome", outcome.body)
+
+    async def _outcome_of(self, step: DurableStep) -> StepOutcome:
+        if not isinstance(step.operation, PermitStep):
+            return await self._worker.environment.performer.perform(step)
+        if self._worker.limits is None:
+            raise no_store(step.operation)
+        return await self._worker.limits.perform(step.operation, step.key)
 
     def _step(self, key: str, operation: RawValue) -> DurableStep:
         environment = self._worker.environment

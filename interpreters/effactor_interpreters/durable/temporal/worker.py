@@ -317,7 +317,8 @@ class TemporalWorker:
             decider.close()
             reason = "it begins more at once than Temporal can store; limit its concurrency"
             raise RunStuck(machine.run, reason)
-        report_failure(machine, is_awaited=self._awaited[machine.run] > 0)
+        is_awaited = workflow_state.is_awaited or self._awaited[machine.run] > 0
+        report_failure(machine, is_awaited=is_awaited)
         return decision
 
     async def _reader_for(self, info: activity.Info) -> WorkflowReader:

@@ -9,26 +9,33 @@ The sandbox is off: it would pass our modules through, and check nothing.
 # Temporal reads the annotations, so they are no strings.
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from typing import ClassVar, Final, Protocol
+from typing import Any, ClassVar, Final, Protocol
 
 from temporalio import exceptions, workflow
-from temporalio.common import RawValue, RetryPolicy
+from temporalio.common import RawValue, RetryPolicy, WorkflowIDReusePolicy
 
 from effactor._quoting import quoted
 from effactor_interpreters.durable.engine import report_unread
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.state_machine import Ending
-from effactor_interpreters.durable.temporal.payloads import LARGEST_PAYLOAD, packed, payload_of
+from effactor_interpreters.durable.temporal import memo
+from effactor_interpreters.durable.temporal.children import ChildOrder, exit_after
+from effactor_interpreters.durable.temporal.payloads import (
+    LARGEST_PAYLOAD,
+    packed,
+    payload_of,
+    text_in,
+)
 from effactor_interpreters.durable.temporal.workflow_state import (
     COPY_JOURNAL,
     DECIDE,
     START,
     STEP,
     CancelNews,
-    SignalNews,
     StartNews,
     StepNews,
     StepOrder,
@@ -81,8 +88,10 @@ class RunWorkflow:
     def __init__(self, inputs: Sequence[RawValue]) -> None:
         info = workflow.info()
         self._run = info.workflow_id
-        self._state = WorkflowState.of_inputs(info.workflow_type, inputs)
+        is_awaited = memo.AWAITED in info.raw_memo
+        self._state = WorkflowState.of_inputs(info.workflow_type, inputs, is_awaited=is_awaited)
         self._activities: dict[str, asyncio.Task[RawValue]] = {}  # of steps, by position
+        self._child_tasks: set[asyncio.Task[None]] = set()  # a task needs a reference
         self._alarm: asyncio.Task[None] | None = None
         self._alarm_due: float | None = None
         self._is_woken = False
@@ -94,6 +103,11 @@ class RunWorkflow:
         """Receive a signal."""
         self._state.receive_signal(name, values)
         self._is_woken = True
+
+    @workflow.query
+    def progress(self) -> RawValue:
+        """Answer with the value of the latest `free_progress`, or null."""
+        return workflow.memo_value(memo.PROGRESS, payload_of("null"), type_hint=RawValue)
 
     @workflow.run
     async def run(self, inputs: Sequence[RawValue]) -> RawValue:
@@ -188,6 +202,12 @@ class RunWorkflow:
                 self._activities[position].cancel()
         for order in decision.started:
             self._start_step(order)
+        for child in decision.cancelled_children:
+            self._spawn(_cancel_child(child))
+        for start in decision.children:
+            self._spawn(self._follow_child(start))
+        if decision.progress is not None:
+            workflow.upsert_memo({memo.PROGRESS: payload_of(decision.progress)})
         self._set_alarm(decision.alarm)
 
     def _warn_if_long(self) -> None:
@@ -250,6 +270,43 @@ class RunWorkflow:
         self._alarm_due = None
         self._is_woken = True
 
+    # ------------------------------------------------------------ children
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(work)
+        self._child_tasks.add(task)
+        task.add_done_callback(self._child_tasks.discard)
+
+    async def _follow_child(self, order: ChildOrder) -> None:
+        """Start a child workflow, and make news of its start and its end."""
+        # A parent ends before an awaited child only if it is terminated.
+        policy = workflow.ParentClosePolicy
+        try:
+            child: workflow.ChildWorkflowHandle[
+                Any, RawValue
+            ] = await workflow.start_child_workflow(
+                order.call.name,
+                payload_of(order.call.body),
+                id=order.id,
+                result_type=RawValue,
+                memo=memo.first_memo(order.call, is_awaited=order.is_awaited),
+                id_reuse_policy=WorkflowIDReusePolicy.REJECT_DUPLICATE,
+                parent_close_policy=policy.REQUEST_CANCEL if order.is_awaited else policy.ABANDON,
+            )
+        except exceptions.WorkflowAlreadyStartedError:
+            self._state.receive_start(order.id, "exists")
+            return
+        except (exceptions.TemporalError, RuntimeError):
+            self._state.receive_start(order.id, "refused")
+            return
+        self._state.receive_start(order.id, "started")
+        try:
+            body = text_in(await child)
+        except exceptions.FailureError as error:
+            body = exit_after(order.id, error.cause)
+        self._state.receive_exit(order.id, body)
+        self._is_woken = True  # the end of an abandoned child is no news, but makes room
+
     # ------------------------------------------------------------ the end
 
     def _continue_as_new_if_possible(self) -> None:
@@ -257,20 +314,21 @@ class RunWorkflow:
         inbox = self._state.inbox
         start = inbox[START]
         assert isinstance(start, StartNews)
-        inputs = [payload_of(start.body)]
-        inputs += [news.payload() for news in inbox.values() if isinstance(news, SignalNews)]
+        inputs = [payload_of(start.body), *self._state.carried_keys()]
+        inputs += [signal.payload() for signal in self._state.user_signals()]
         is_cancelled = any(isinstance(news, CancelNews) for news in inbox.values())
         size = sum(value.payload.ByteSize() for value in inputs)
         if not is_cancelled and size < LARGEST_PAYLOAD:
-            workflow.continue_as_new(args=inputs, workflow=start.name)
+            info = workflow.info()
+            next_memo: dict[str, object] = {memo.STARTED: info.workflow_start_time.isoformat()}
+            next_memo |= {key: RawValue(payload) for key, payload in info.raw_memo.items()}
+            workflow.continue_as_new(args=inputs, workflow=start.name, memo=next_memo)
 
     def _end(self, ending: Ending, unread: list[int]) -> RawValue:
         if not workflow.unsafe.is_replaying():
             events = [self._state.journal[number] for number in unread]
             names = [event.key for event in events if event.kind == "signal"]
-            names += [
-                news.name for news in self._state.inbox.values() if isinstance(news, SignalNews)
-            ]
+            names += [signal.name for signal in self._state.user_signals()]
             report_unread(self._run, names)
         if ending.state == "succeeded":
             return payload_of(ending.body)
@@ -279,3 +337,9 @@ class RunWorkflow:
         message = "the run has failed; see the details" if self.host.has_codec else ending.reason
         details = payload_of(ending.body), ending.reason
         raise exceptions.ApplicationError(message, *details, type="RunFailed", non_retryable=True)
+
+
+async def _cancel_child(child: str) -> None:
+    """Cancel a child by its id: its handle names a workflow that an `Again` may have replaced."""
+    with suppress(exceptions.FailureError):  # it has ended, and its exit is on its way
+        await workflow.get_external_workflow_handle(child).cancel()

@@ -6,18 +6,26 @@ Invariants:
 
 * News stays in the inbox until a decision has taken it, so a stuck run loses none.
 * A decision names the news that has the body of each event, so no outcome is stored twice.
+* A signal whose key has come before is no news. The keys pass on to the next workflow of the run.
+* The only reserved signal that comes from outside is a well-formed grant of a permit.
 
 News and decisions are a file format: they are in the histories of runs.
 """
 
 from __future__ import annotations
 
+import json
+import math
 from dataclasses import dataclass, field, replace
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
 
-from effactor_interpreters.durable.events import JournalEvent
+from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.events import PERMIT_SIGNAL, JournalEvent, to_json
 from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.run_steps import exit_signal
 from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
 
 if TYPE_CHECKING:
@@ -25,13 +33,20 @@ if TYPE_CHECKING:
 
     from temporalio.common import RawValue
 
+    from effactor_interpreters.durable.temporal.children import StartAnswer
+
 # The names of the activities.
 STEP: Final = "step"
 DECIDE: Final = "decide"
 COPY_JOURNAL: Final = "copy journal"
 
+# Temporal's name of the signal of a grant. The run's name for it may be too long, and is private.
+PERMIT: Final = "effactor: permit"
+
 START: Final = "start"  # the id of the news that starts a run
 IN_JOURNAL: Final = "journal"  # the source of an event that the journal has already
+
+_CARRIED_KEYS: Final = 10_000  # as many as one workflow takes signals
 
 StepFate = Literal["outcome", "interrupted", "lost", "refused", "unstorable"]
 
@@ -50,9 +65,15 @@ class SignalNews(NamedTuple):
     body: str
     is_foreign: bool = False
 
-    def payload(self) -> RawValue:
-        """Make its payload, to send it or to carry it over an `Again`."""
-        return payload_of(self.body, signal=self.name, is_foreign=self.is_foreign)
+    def payload(self, key: str | None = None) -> RawValue:
+        """Make its payload, to send it with this *key* or to carry it over an `Again`."""
+        digest = None if key is None else digest_of_key(key)
+        return payload_of(self.body, signal=self.name, is_foreign=self.is_foreign, key=digest)
+
+
+def digest_of_key(key: str) -> str:
+    """Return the short form in which the key of a signal is kept."""
+    return blake2b(key.encode(errors="surrogatepass"), digest_size=10).hexdigest()
 
 
 class CancelNews(NamedTuple):
@@ -62,7 +83,7 @@ class CancelNews(NamedTuple):
 
 
 class StepNews(NamedTuple):
-    """How the activity of a step has ended.
+    """How the activity of a step, or the start of a child workflow, has ended.
 
     Attributes:
         position: Of the step.
@@ -123,6 +144,7 @@ class StepOrder(NamedTuple):
             then refuses it, and does not make that its defect.
         losses: How often it was lost with its worker.
         unstorable_at: When its outcome could not be stored; only a younger worker performs it.
+        ticket: The ticket that it takes, which is its key, or returns; otherwise empty.
     """
 
     position: str
@@ -133,6 +155,7 @@ class StepOrder(NamedTuple):
     is_performable: bool
     losses: int = 0
     unstorable_at: float = 0.0
+    ticket: str = ""
 
     @property
     def size(self) -> int:
@@ -149,9 +172,13 @@ class WorkflowDecision(NamedTuple):
         events: Those that are new, or newly settled.
         cancelled: The positions of the steps in flight to cancel.
         started: The steps to start.
+        children: The child workflows to start.
+        cancelled_children: The ids of those to cancel.
         alarm: When to decide again, if no news comes.
         timer_delays: For how many decisions in a row due timers have waited for new steps.
         waits: What the program waits for, for readers.
+        unread_names: The names of the signals that the program has not received, for readers.
+        progress: The encoded value of `free_progress`; None if it has not changed.
         ending: How the run has ended.
         again: The call with which it continues.
         unread: After an end or an `Again`, the events that the program has not received.
@@ -162,9 +189,13 @@ class WorkflowDecision(NamedTuple):
     events: list[DecidedEvent]
     cancelled: list[str]
     started: list[StepOrder]
+    children: list[ChildOrder]
+    cancelled_children: list[str]
     alarm: float | None
     timer_delays: int
     waits: list[str]
+    unread_names: list[str]
+    progress: str | None
     ending: Ending | None
     again: ProgramCall | None
     unread: list[int]
@@ -179,6 +210,10 @@ class WorkflowDecision(NamedTuple):
         return plain._replace(
             events=[DecidedEvent(source, JournalEvent(*event)) for source, event in plain.events],
             started=[StepOrder(*order) for order in plain.started],
+            children=[
+                ChildOrder(position, child, ProgramCall(*call), is_awaited)
+                for position, child, call, is_awaited in plain.children
+            ],
             ending=None if plain.ending is None else Ending(*plain.ending),
             again=None if plain.again is None else ProgramCall(*plain.again),
         )
@@ -192,21 +227,24 @@ class RestartOrder(NamedTuple):
         at: As for `plan_restart`.
         seed: As for `plan_restart`.
         now: As for `plan_restart`.
+        mended_children: The ids of the children that had failed, and have succeeded since.
     """
 
     execution: str
     at: int | None
     seed: str
     now: float
+    mended_children: list[str]
 
 
 class StepInFlight(NamedTuple):
-    """A step that has an activity, until a decision has taken the news of its end."""
+    """A step that was ordered, until a decision has taken the news of its end."""
 
     started_at: float
     size: int
     losses: int
     is_cancelled: bool = False
+    returned_ticket: str = ""
 
 
 @final
@@ -222,6 +260,12 @@ class WorkflowState:
         decisions: Their number.
         last: The latest of them, without its events and steps.
         signals: The number of signals that have come.
+        signal_keys: The digests of their keys, also of earlier workflows; the oldest first.
+        starting: The child workflows whose start is under way, by id.
+        children: For the id of each that has started and not ended, whether it is awaited.
+        tickets: Those that were ordered, and are not known to be returned.
+        progress: The encoded value of the latest `free_progress` in this workflow, or None.
+        is_awaited: Whether a parent waits for the exit.
     """
 
     restart: RestartOrder | None = None
@@ -231,21 +275,39 @@ class WorkflowState:
     decisions: int = 0
     last: WorkflowDecision | None = None
     signals: int = 0
+    signal_keys: dict[str, None] = field(default_factory=dict[str, None])
+    starting: dict[str, ChildOrder] = field(default_factory=dict[str, ChildOrder])
+    children: dict[str, bool] = field(default_factory=dict[str, bool])
+    tickets: set[str] = field(default_factory=set[str])
+    progress: str | None = None
+    is_awaited: bool = False
 
     @classmethod
-    def of_inputs(cls, name: str, inputs: Sequence[RawValue]) -> Self:
-        """Begin with the inputs of a workflow: a call and carried signals, or a restart."""
+    def of_inputs(cls, name: str, inputs: Sequence[RawValue], *, is_awaited: bool) -> Self:
+        """Begin with the inputs of a workflow: a call or a restart, and what is carried over."""
+        state = cls(is_awaited=is_awaited)
         if inputs and "is_restart" in label_of(inputs[0]):
-            return cls(RestartOrder(*unpacked(inputs[0])))
-        body = text_in(inputs[0]) if inputs else "null"
-        state = cls(inbox={START: StartNews(name, body)})
+            state.restart = RestartOrder(*unpacked(inputs[0]))
+        else:
+            state.inbox[START] = StartNews(name, text_in(inputs[0]) if inputs else "null")
         for carried in inputs[1:]:
-            state.receive_signal(str(label_of(carried).get("signal")), [carried])
+            label = label_of(carried)
+            if "are_keys" in label:
+                state.signal_keys = dict.fromkeys(unpacked(carried))
+            else:
+                state.receive_signal(str(label.get("signal")), [carried])
         return state
 
+    def carried_keys(self) -> list[RawValue]:
+        """Return the inputs that give the next workflow the latest keys of signals."""
+        latest = list(self.signal_keys)[-_CARRIED_KEYS:]
+        return [payload_of(to_json(latest), are_keys=True)] if latest else []
+
     def snapshot(self) -> WorkflowState:
-        """Make a copy for another thread, which later news does not change."""
-        return replace(self, inbox=dict(self.inbox))
+        """Make a copy for another thread. Later news changes nothing in it that a decider reads."""
+        return replace(
+            self, inbox=dict(self.inbox), starting=dict(self.starting), children=dict(self.children)
+        )
 
     def receive_signal(self, name: str, values: Sequence[RawValue]) -> None:
         """Add a signal. One from Temporal's own tools may have no payload, which means None."""
@@ -253,9 +315,35 @@ class WorkflowState:
         if "only_wakes" in label:
             return
         body = text_in(values[0]) if values else "null"
+        if name == PERMIT and "signal" in label:
+            name = str(label["signal"])
+        news = SignalNews(name, body, is_foreign=label.get("is_foreign") is not False)
+        if is_reserved(name) and not _is_grant(news):
+            return
+        key = label.get("key")
+        if isinstance(key, str):
+            if key in self.signal_keys:
+                return
+            self.signal_keys[key] = None
         self.signals += 1
-        is_foreign = label.get("is_foreign") is not False
-        self.inbox[f"signal {self.signals}"] = SignalNews(name, body, is_foreign)
+        self.inbox[f"signal {self.signals}"] = news
+
+    def user_signals(self) -> list[SignalNews]:
+        """List the signals in the inbox, without the reserved ones."""
+        signals = (news for news in self.inbox.values() if isinstance(news, SignalNews))
+        return [signal for signal in signals if not is_reserved(signal.name)]
+
+    def receive_start(self, child: str, answer: StartAnswer) -> None:
+        """Add what has come of the start of a child workflow."""
+        order = self.starting.pop(child)
+        if answer == "started":
+            self.children[child] = order.is_awaited
+        self.receive_step(StepNews(order.position, "outcome", order.outcome(answer)))
+
+    def receive_exit(self, child: str, body: str) -> None:
+        """Add the end of a child workflow, with its encoded exit."""
+        if self.children.pop(child, False):
+            self.inbox[f"exit {child}"] = SignalNews(exit_signal(child), body)
 
     def receive_cancellation(self) -> None:
         """Add the cancellation."""
@@ -282,14 +370,26 @@ class WorkflowState:
             else:
                 self.journal.append(event)
         for news_id in decision.taken:
-            del self.inbox[news_id]
-            self.in_flight.pop(news_id, None)
+            news = self.inbox.pop(news_id)
+            step = self.in_flight.pop(news_id, None)
+            if step is not None and isinstance(news, StepNews) and news.fate == "outcome":
+                self.tickets.discard(step.returned_ticket)
         for position in decision.cancelled:
             self.in_flight[position] = self.in_flight[position]._replace(is_cancelled=True)
         for order in decision.started:
-            self.in_flight[order.position] = StepInFlight(decision.at, order.size, order.losses)
+            step = StepInFlight(decision.at, order.size, order.losses)
+            if order.ticket == order.key:
+                self.tickets.add(order.ticket)
+            else:
+                step = step._replace(returned_ticket=order.ticket)
+            self.in_flight[order.position] = step
+        for child in decision.children:
+            self.in_flight[child.position] = StepInFlight(decision.at, child.size, losses=0)
+            self.starting[child.id] = child
+        if decision.progress is not None:
+            self.progress = decision.progress
         self.decisions += 1
-        self.last = decision._replace(taken=[], events=[], started=[])
+        self.last = decision._replace(taken=[], events=[], started=[], children=[])
         if decision.again is not None:
             self._begin_again(decision.again, decision.unread)
 
@@ -304,3 +404,13 @@ class WorkflowState:
                 inbox[news_id] = CancelNews()
         self.inbox = inbox | self.inbox
         self.journal = []
+
+
+def _is_grant(signal: SignalNews) -> bool:
+    if signal.is_foreign or not signal.name.startswith(PERMIT_SIGNAL):
+        return False
+    try:
+        usable_at = json.loads(signal.body)
+    except (ValueError, RecursionError):
+        return False
+    return type(usable_at) is float and math.isfinite(usable_at)

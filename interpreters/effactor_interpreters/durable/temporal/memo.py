@@ -1,0 +1,52 @@
+"""The memo of a workflow: what is known of a run without its history, and without a worker.
+
+It passes the client's codec. `Again` and `restart` hand it on to the next workflow of the run.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING, Final
+
+from temporalio.common import RawValue
+
+from effactor_interpreters.durable.temporal.payloads import text_in
+
+if TYPE_CHECKING:
+    from temporalio.client import WorkflowExecution
+
+    from effactor_interpreters.durable.programs import ProgramCall
+
+CALL: Final = "call"  # that has started the run, for readers
+DIGEST: Final = "digest"  # of that call
+AWAITED: Final = "awaited"  # is there if a parent waits for the exit
+PROGRESS: Final = "progress"  # the encoded value of the latest `free_progress`
+STARTED: Final = "started"  # the start of the run's first workflow, if this is a later one
+
+
+def first_memo(call: ProgramCall, *, is_awaited: bool = False) -> dict[str, object]:
+    """Make the memo of a new run."""
+    memo: dict[str, object] = {CALL: call.text, DIGEST: call.digest}
+    if is_awaited:
+        memo[AWAITED] = True
+    return memo
+
+
+async def memo_for_restart(failed: WorkflowExecution) -> dict[str, object]:
+    """Make the memo of the workflow that continues a failed one. That is no child."""
+    memo: dict[str, object] = {STARTED: (await start_of_run(failed)).isoformat()}
+    for key in sorted(failed.raw_info.memo.fields.keys() - {AWAITED, STARTED}):
+        memo[key] = await failed.memo_value(key, type_hint=RawValue)
+    return memo
+
+
+async def start_of_run(workflow: WorkflowExecution) -> datetime:
+    """Return when the run has started to which a workflow belongs."""
+    started: str | None = await workflow.memo_value(STARTED, None)
+    return workflow.start_time if started is None else datetime.fromisoformat(started)
+
+
+async def progress_of(workflow: WorkflowExecution) -> str | None:
+    """Return the encoded progress of a run, or None."""
+    value = await workflow.memo_value(PROGRESS, None, type_hint=RawValue)
+    return None if value is None else text_in(value)
