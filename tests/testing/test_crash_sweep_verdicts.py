@@ -70,7 +70,7 @@ def test_the_search_lets_a_signal_come_at_both_ends_of_a_downtime(
     run = Execution.run
 
     def noting(self: Execution) -> None:
-        tokens.append(self.trial.token())
+        tokens.append(self.token())
         run(self)
 
     monkeypatch.setattr(Execution, "run", noting)

@@ -73,13 +73,13 @@ class RunFilter(NamedTuple):
 
 
 class RunObserver(Protocol):
-    """Learns what the runs on SQL do, as the crash sweep needs to. It must change nothing."""
+    """Learns what the runs on SQL do, as the crash sweep needs to. It may only delay steps."""
 
     def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Learn of an event that is not stored yet, with the program's reaction to it."""
 
-    def performs(self, step: DurableStep) -> None:
-        """Learn that a step starts."""
+    async def before_step(self, run: str, step: DurableStep) -> None:
+        """Learn that a step is to start; it waits for this call."""
 
 
 class Environment(NamedTuple):
@@ -186,6 +186,10 @@ class Engine(Protocol):
 
     async def snapshot(self, run: str) -> RunSnapshot | None:
         """Read a run; None if it has ended. Raise `RunStuck` if it cannot be read."""
+        ...
+
+    async def copy_runs(self, runs: list[str], store: Store | None) -> str:
+        """Encode runs and the actors of *store*, as `Durable.snapshot` describes it."""
         ...
 
     async def prune(self, seconds: float, store: Store | None) -> int:

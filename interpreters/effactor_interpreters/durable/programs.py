@@ -61,12 +61,15 @@ class Programs:
     Attributes:
         values: Encodes what their runs store.
         users: The run that uses each queue and semaphore.
+        former: The bodies of programs whose calls stand for those of the same names. The crash
+            sweep sets them, because after its `upgrade` the client still calls the old functions.
     """
 
     def __init__(self, where: str, programs: Iterable[Callable[..., Any]], values: Values) -> None:
         check_type(where, "programs", programs, Iterable, "a list of functions with @program")
         self.values: Values = values
         self.users: WeakKeyDictionary[CoordinationHandle, str] = WeakKeyDictionary()
+        self.former: list[object] = []
         self._definitions: dict[str, _ProgramDefinition] = {}
         for function in programs:
             body = getattr(function, "__effactor_program__", None)
@@ -122,7 +125,8 @@ class Programs:
             )
         name = program.function.function.__name__
         definition = self._definitions.get(name)
-        if definition is not None and definition.body is program.function:
+        is_former = any(body is program.function for body in self.former)
+        if definition is not None and (definition.body is program.function or is_former):
             return definition.signature
         way_out = "add it"
         if definition is not None:

@@ -57,6 +57,8 @@ _SPELLINGS: Final = {
     "IN": _Spelling("= ANY(%)", "IN (SELECT value FROM json_each(%))"),
     # The clock of leases. That of a file never ends, as its holder has the lock of the file.
     "NOW": _Spelling("extract(epoch FROM clock_timestamp())::float8", "0"),
+    # As the first statement: all later ones see the same commits.
+    "ONE_MOMENT": _Spelling("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SELECT 1"),
     "SERIAL": _Spelling(
         "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"
     ),

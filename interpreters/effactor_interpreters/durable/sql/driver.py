@@ -254,8 +254,13 @@ class SqlDriver:
                 if not self._is_leaving:
                     await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
                 self._raise_if_stopped()
-        finally:
+        except GeneratorExit:
+            machine.close()  # Python closes this coroutine, as a simulation does after a crash
+            raise
+        except BaseException:
             await self._stop(machine)
+            raise
+        await self._stop(machine)
 
     async def _continue_as_new(self, machine: Machine) -> list[JournalEvent]:
         call = machine.again
@@ -475,9 +480,9 @@ class SqlDriver:
         try:
             if cancelled_steps is not None:
                 await asyncio.wait([cancelled_steps])
+            for observer in self._environment.observers:
+                await observer.before_step(self.run, step)
             if not self._is_leaving:
-                for observer in self._environment.observers:
-                    observer.performs(step)
                 outcome = await self._host.retrying(self.run, partial(self._attempt, step))
                 if self._tasks.pop(step.position, None) is not None:
                     machine.complete(step.position, outcome, self._host.now())

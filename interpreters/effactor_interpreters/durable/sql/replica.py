@@ -417,7 +417,8 @@ class Replica:
     def idle_seconds(self, history: int) -> float:
         """Return for how long a run with so many events and items may wait in memory."""
         if self.environment.observers:
-            return math.inf  # the crash sweep follows the machine, and replays the journal itself
+            # The crash sweep follows the machine, and replays the journal itself.
+            return 0.0 if self._room <= 0 else math.inf
         if self.database.poll_interval == math.inf and history > _LONGEST_EVICTED_IN_SIMULATION:
             return _seconds_when_crowded(history) if self._room <= 0 else math.inf
         if len(self._runs) > MAX_RUNS // 2:

@@ -33,15 +33,12 @@ from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
 from effactor_interpreters.testing.crash_sweep.set_order import has_fixed_hash, sets_in_order
-from effactor_interpreters.testing.crash_sweep.subject import RUN
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
     from types import FrameType
 
-    from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.testing.crash_sweep.history import RunHistory
+    from effactor_interpreters.testing.crash_sweep.history import Generation, TrialHistory
 
 _HASH: Final = hash
 _CLOCKS: Final = frozenset(
@@ -86,34 +83,36 @@ class Audit:
         self._forbidden_call = ""
         self._set_sites: dict[str, None] = {}
 
-    def inspect(self, history: RunHistory) -> Impurity | None:
+    def inspect(self, history: TrialHistory) -> Impurity | None:
         """Replay the journals of a trial, unless they are like earlier ones."""
-        for journal, timeouts, environment in history.generations:
+        for generation in history.generations:
+            _run, journal, timeouts, environment = generation
             # Most crashes change only the times of the events.
             events = [event._replace(at=0) for event in journal]
             content = _HASH((*events, *environment.programs.functions()))
             if content not in self._seen:
                 self._seen.add(content)
                 self.reach.add_timeouts(journal, list(timeouts.values()))
-                impurity = self._inspect(journal, environment)
+                impurity = self._inspect(generation)
                 if impurity is not None:
                     return impurity
         return None
 
-    def _inspect(self, journal: list[JournalEvent], environment: Environment) -> Impurity | None:
+    def _inspect(self, generation: Generation) -> Impurity | None:
         self._forbidden_call = ""
         self._set_sites.clear()
-        modules = environment.programs.modules().values()
+        modules = generation.environment.programs.modules().values()
         with sets_in_order(modules, is_descending=False, used=self._set_used), self._watching():
-            stuck = _replay(journal, environment)
+            stuck = _replay(generation)
         if self._forbidden_call:
-            return Impurity(self._forbidden_call, stuck or RunStuck(RUN, self._forbidden_call))
+            error = stuck or RunStuck(generation.run, self._forbidden_call)
+            return Impurity(self._forbidden_call, error)
         if stuck is None and self._set_sites:
             with sets_in_order(modules, is_descending=True, used=self._set_used):
-                stuck = _replay(journal, environment)
+                stuck = _replay(generation)
         if stuck is None:
             return None
-        if self._set_sites and _replay(journal, environment) is None:
+        if self._set_sites and _replay(generation) is None:
             sites = [site for site in self._set_sites if site][-_SHOWN_SITES:]
             where = f" at {' or '.join(sites)}" if sites else ""
             cause = f"a body depends on the order of a set{where}, which differs between processes"
@@ -210,8 +209,8 @@ def _site_of(innermost: FrameType | None) -> str:
     return ""
 
 
-def _replay(journal: list[JournalEvent], environment: Environment) -> RunStuck | None:
-    machine = Machine(RUN, environment, journal, is_silent=True)
+def _replay(generation: Generation) -> RunStuck | None:
+    machine = Machine(generation.run, generation.environment, generation.journal, is_silent=True)
     try:
         for _ in machine.replay():
             pass

@@ -1,18 +1,25 @@
-"""`RunHistory`: what the run of one trial has done, in both of its processes."""
+"""`TrialHistory`: what the runs of one trial have done, in all of its processes."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, final
+import asyncio
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
+from effactor._quoting import quoted
 from effactor_interpreters.durable.events import Reaction
+from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
-    from effactor_interpreters.testing.crash_sweep.processes import Change
+    from effactor_interpreters.testing.crash_sweep.processes import Process
+
+_SHOWN_REPETITIONS: Final = 3
 
 
 class BegunTimeout(NamedTuple):
@@ -30,8 +37,9 @@ class BegunTimeout(NamedTuple):
 
 
 class RepeatedStep(NamedTuple):
-    """A step that has run before and after the crash."""
+    """A step that has run before and after a crash."""
 
+    run: str
     text: str
     has_same_key: bool
 
@@ -40,56 +48,66 @@ class Generation(NamedTuple):
     """A run from its start, or from an `Again`, to its end or the next `Again`.
 
     Attributes:
+        run: Its id.
         journal: Its events. The file never has the last one before an `Again`.
         timeouts: By the key of their timers.
         environment: The code that has reacted to its last event.
     """
 
+    run: str
     journal: list[JournalEvent]
     timeouts: dict[str, BegunTimeout]
     environment: Environment
 
 
 @final
-class RunHistory:
+class TrialHistory:
     """The `RunObserver` of a trial.
 
     Attributes:
-        generations: The oldest first.
-        steps: Those that were started.
-        repeated: The steps of the first process that the second has started again, or anew.
+        generations: Of all runs, the oldest first.
+        steps: Those that were started, but for those of child runs and limits.
         fired_timers: The number of sleeps, pauses and timeouts that have ended.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, draw_delay: Callable[[], float] = float) -> None:
+        """*draw_delay* returns the seconds for which the next step waits; by default none."""
         self.generations: list[Generation] = []
         self.steps: list[DurableStep] = []
-        self.repeated: list[RepeatedStep] = []
         self.fired_timers: int = 0
-        self._earlier_steps = 0  # how many belong to earlier generations
-        self._unanswered: list[DurableStep] = []  # at the crash
-        self._world: SimulatedWorld | None = None
+        self._draw_delay = draw_delay
+        self._latest: dict[str, int] = {}  # the index of each run's latest generation
+        self._started: dict[str, list[DurableStep]] = {}  # in that generation
+        self._unanswered: dict[str, list[DurableStep]] = {}  # at the latest crash
+        self._repeated: list[RepeatedStep] = []
+        self._process: Process | None = None
         self._environment: Environment | None = None
 
-    def begin_process(
-        self, world: SimulatedWorld, environment: Environment, stored: list[Change]
-    ) -> None:
-        """Learn of the next process, and of the journal that it finds."""
-        self._world = world
+    def begin_process(self, process: Process, environment: Environment) -> None:
+        """Learn of the next process, and of the journals that it finds."""
+        self._process = process
         self._environment = environment
-        answered = {change.key for change in stored if change.is_outcome}
-        latest = self.steps[self._earlier_steps :]
-        self._unanswered = [step for step in latest if step.position not in answered]
+        for run, steps in self._started.items():
+            answered = process.disk.answered_positions(run)
+            self._unanswered[run] = [step for step in steps if step.position not in answered]
+
+    def begin_with(self, run: str, journal: list[JournalEvent]) -> None:
+        """Begin a generation of a run, with the events that it has from before the trial."""
+        assert self._environment is not None
+        self._latest[run] = len(self.generations)
+        self._started[run] = []
+        events = [event for event in journal if event.kind != "end"]
+        self.generations.append(Generation(run, events, {}, self._environment))
 
     def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Keep an event. It replaces those that a crash has lost."""
         assert self._environment is not None
-        is_known = self.generations and self.generations[-1].journal[0].body == event.body
-        if event.kind == "start" and not is_known:
-            self.generations.append(Generation([], {}, self._environment))
-            self._earlier_steps = len(self.steps)
-        generation = self.generations[-1]._replace(environment=self._environment)
-        self.generations[-1] = generation
+        run = machine.run
+        journal = self.generations[self._latest[run]].journal if run in self._latest else []
+        if event.kind == "start" and not (journal and journal[0].body == event.body):
+            self.begin_with(run, [])
+        generation = self.generations[self._latest[run]]._replace(environment=self._environment)
+        self.generations[self._latest[run]] = generation
         generation.journal[event.number :] = [event]
         self.fired_timers += event.kind in {"timer", "timeout"}
         for timer in machine.timers:
@@ -97,23 +115,40 @@ class RunHistory:
                 rank = machine.timers.rank_of(timer).rank
                 generation.timeouts[timer.key] = BegunTimeout(timer.position, rank, timer.seconds)
 
-    def performs(self, step: DurableStep) -> None:
-        """Keep a step, and put it into the trace."""
-        assert self._world is not None
-        self._world.note("io", "/run", "/run", step.text)
+    async def before_step(self, run: str, step: DurableStep) -> None:
+        """Delay a step, keep it, and put it into the trace."""
+        assert self._process is not None
+        delay = self._draw_delay()
+        if delay:
+            await asyncio.sleep(delay)
+        text = step.text if run == RUN else f"run {quoted(run)}: {step.text}"
+        self._process.note("io", "/run", "/run", text)
+        if isinstance(step.operation, EngineStep):
+            return  # it does no harm to repeat one, and it never travels to a worker
         self.steps.append(step)
-        earlier = [each for each in self._unanswered if each.text == step.text]
+        self._started[run].append(step)
+        earlier = [each for each in self._unanswered.get(run, ()) if each.text == step.text]
         if earlier:
             same = [each for each in earlier if each.key == step.key]
-            self._unanswered.remove((same or earlier)[0])
-            self.repeated.append(RepeatedStep(step.text, has_same_key=bool(same)))
+            self._unanswered[run].remove((same or earlier)[0])
+            self._repeated.append(RepeatedStep(run, step.text, has_same_key=bool(same)))
+
+    def repetitions(self) -> Iterator[str]:
+        """Tell of the steps of a dead process that a later one has started again, or anew."""
+        for step in self._repeated[:_SHOWN_REPETITIONS]:
+            key = "the same" if step.has_same_key else "a new"
+            what = f"the step `{step.text}`{of_run(step.run)}"
+            yield f"{what} ran twice, the second time with {key} step_key()"
+        if len(self._repeated) > _SHOWN_REPETITIONS:
+            yield f"more steps that ran twice: {len(self._repeated) - _SHOWN_REPETITIONS}"
 
     def has_steps_after_cancel(self) -> bool:
-        """Tell whether the program has begun anything after its cancellation, such as a refund."""
-        is_cancelled = False
+        """Tell whether a program has begun anything after its cancellation, such as a refund."""
+        cancelled_runs: set[str] = set()
         for generation in self.generations:
             for event in generation.journal:
-                is_cancelled = is_cancelled or event.kind == "cancel"
-                if is_cancelled and Reaction.loads(event.reaction).begun:
+                if event.kind == "cancel":
+                    cancelled_runs.add(generation.run)
+                if generation.run in cancelled_runs and Reaction.loads(event.reaction).begun:
                     return True
         return False

@@ -18,11 +18,13 @@ from __future__ import annotations
 import asyncio
 import sys
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar, cast, final
 
 from typing_extensions import override
 
+from effactor._quoting import quoted
+from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
 from effactor_interpreters.simulation.sandbox.guard import Inside
@@ -30,10 +32,10 @@ from effactor_interpreters.simulation.sandbox.patches import current_world
 from effactor_interpreters.simulation.scenario.run import Run, run_in
 from effactor_interpreters.simulation.world.outside import SimulatedDatabase
 from effactor_interpreters.simulation.world.world import SimulatedWorld
-from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
+from effactor_interpreters.testing.crash_sweep.subject import FILE, of_run
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Callable, Coroutine, Iterator
     from contextvars import Context
     from sqlite3 import Connection
 
@@ -47,11 +49,13 @@ A = TypeVar("A")
 _ON_TIME: Final = Conditions(jitter=0, max_delay=0)
 _STEPS_PER_REFUEL: Final = 100  # as in `simulate`
 _STEPS_BETWEEN_TURNS: Final = 100
-_READ_END: Final = """
-    SELECT generation, (SELECT max(n) FROM events WHERE run = id) FROM runs WHERE id = ?
+_READ_ENDS: Final = """
+    SELECT id, generation, (SELECT max(n) FROM events WHERE run = id) FROM runs ORDER BY started, id
 """
 _READ_ACTORS: Final = "SELECT name, version FROM actors"
 _READ_EVENTS: Final = "SELECT kind, key, what FROM events WHERE run = ? AND n > ? ORDER BY n"
+_READ_ITEMS: Final = "SELECT run, n, kind, key FROM inbox"
+_READ_TICKETS: Final = "SELECT limit_name, ticket FROM tickets"
 
 
 class ProcessDied(SystemExit):
@@ -68,15 +72,10 @@ class Change(NamedTuple):
     Attributes:
         text: For readers, such as "result of the step `call charge(5)`".
         key: The position of its step or timer, if it has one.
-        is_outcome: Whether it is the outcome of a step.
     """
 
     text: str
     key: str = ""
-    is_outcome: bool = False
-
-
-_END: Final = Change("end of the run")
 
 
 class ProcessObserver(Protocol):
@@ -117,7 +116,7 @@ class Process(SimulatedWorld):
 
     @property
     def disk(self) -> SweptDatabase:
-        """The file of the run."""
+        """The file of the runs."""
         return cast("SweptDatabase", self.databases[FILE])
 
     def live(
@@ -185,45 +184,68 @@ class PendingTransaction(Generic[A]):
         changes: list[Change] = []
 
         def try_out(db: Connection) -> None:
-            before = _end_of_journal(db)
-            actors_before = set(db.execute(_READ_ACTORS))
+            before = _content_of(db)
             self._function(db)
-            for name, _version in sorted(set(db.execute(_READ_ACTORS)) - actors_before):
-                changes.append(Change(f"state of the actor {name}"))
-            is_same_journal = _end_of_journal(db).generation == before.generation
-            changes.extend(_changes_after(before.number if is_same_journal else -1, db))
+            changes.extend(_changes_since(before, db))
             raise _RollBack
 
         with suppress(_RollBack):
             self._disk.apply(try_out)
-        if len(changes) > 1 and changes[-1] == _END:
-            changes.pop()  # the event that has ended the run says more
-        return changes or [Change("status of the run")]
+        return changes
 
 
-def _end_of_journal(db: Connection) -> _JournalEnd:
-    row = db.execute(_READ_END, [RUN]).fetchone()
-    return _JournalEnd(0, -1) if row is None else _JournalEnd(*row)
+class _DatabaseContent(NamedTuple):
+    """Enough of the tables to tell what a transaction has stored."""
+
+    ends: dict[str, _JournalEnd]
+    actors: set[tuple[str, int]]
+    items: set[tuple[str, int, str, str]]
+    tickets: set[tuple[str, str]]
 
 
-def _changes_after(number: int, db: Connection) -> list[Change]:
-    return [_change_of(*row) for row in db.execute(_READ_EVENTS, [RUN, number])]
+def _content_of(db: Connection) -> _DatabaseContent:
+    return _DatabaseContent(
+        ends={run: _JournalEnd(*end) for run, *end in db.execute(_READ_ENDS)},
+        actors=set(db.execute(_READ_ACTORS)),
+        items=set(db.execute(_READ_ITEMS)),
+        tickets=set(db.execute(_READ_TICKETS)),
+    )
 
 
-def _change_of(kind: str, key: str, what: str) -> Change:
+def _changes_since(before: _DatabaseContent, db: Connection) -> Iterator[Change]:
+    after = _content_of(db)
+    for name, _version in sorted(after.actors - before.actors):
+        yield Change(f"state of the actor {name}")
+    for run, end in after.ends.items():
+        old_end = before.ends.get(run)
+        if end != old_end:
+            known = old_end.number if old_end and old_end.generation == end.generation else -1
+            events = db.execute(_READ_EVENTS, [run, known]).fetchall()
+            if len(events) > 1 and events[-1][0] == "end":
+                events.pop()  # the event that has ended the run says more
+            yield from (_change_of(run, *event) for event in events)
+    for limit_name, _ticket in sorted(after.tickets - before.tickets):
+        yield Change(f"request for a permit of Limit {quoted(limit_name)}")
+    for limit_name, _ticket in sorted(before.tickets - after.tickets):
+        yield Change(f"return of a permit of Limit {quoted(limit_name)}")
+    for run, _number, kind, name in sorted(after.items - before.items):
+        if not is_reserved(name):  # the end of the child, or the return of the permit, says it
+            what = "cancellation" if kind == "cancel" else signal_text(name)
+            yield Change(f"{what} in the inbox{of_run(run)}")
+
+
+def _change_of(run: str, kind: str, key: str, what: str) -> Change:
     match kind:
         case "step":
-            return Change(f"result of the step `{what}`", key, is_outcome=True)
-        case "start":
-            return Change("start of the run")
-        case "end":
-            return _END
+            return Change(f"result of the step `{what}`{of_run(run)}", key)
+        case "start" | "end":
+            return Change(f"{kind}{of_run(run) or ' of the run'}")
         case "cancel":
-            return Change("cancellation")
+            return Change(f"cancellation{of_run(run)}")
         case "timer":
-            return Change(f"end of the {what}", key)
+            return Change(f"end of the {what}{of_run(run)}", key)
         case _:
-            return Change(what, key)
+            return Change(f"{what}{of_run(run)}", key)
 
 
 @final
@@ -232,9 +254,20 @@ class SweptDatabase(SimulatedDatabase):
 
     _is_outsider = False
 
-    def changes(self) -> list[Change]:
-        """List the events that are stored; none if the run does not exist."""
-        return self.apply(partial(_changes_after, -1))
+    def run_ids(self) -> list[str]:
+        """List all runs, the oldest first."""
+        return self._column("SELECT id FROM runs ORDER BY started, id")
+
+    def answered_positions(self, run: str) -> list[str]:
+        """List the steps of a run whose outcomes are stored."""
+        return self._column("SELECT key FROM events WHERE run = ? AND kind = 'step'", run)
+
+    def has_undelivered_messages(self) -> bool:
+        """Tell whether the outbox of any persistent actor has something."""
+        return False
+
+    def _column(self, sql: str, *values: object) -> list[str]:
+        return self.apply(lambda db: [value for [value] in db.execute(sql, values)])
 
     def at_once(self, call: Coroutine[Any, Any, A]) -> A:
         """Make a call that needs only this database, as another process could at any moment."""

@@ -1,4 +1,4 @@
-"""`TrialSearch`: chooses the trials of a sweep. Each trial that has run suggests further ones.
+"""`TrialSearch`: chooses the trials of one program. Each that has run suggests further ones.
 
 A trial without a crash lists the points that it passes. From them follow:
 
@@ -21,7 +21,10 @@ from effactor_interpreters.testing.crash_sweep.trials import AFTER, LateSignal, 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.testing.crash_sweep.execution import Execution, Resumption
+    from effactor_interpreters.testing.crash_sweep.program_execution import (
+        ProgramExecution,
+        Resumption,
+    )
     from effactor_interpreters.testing.crash_sweep.trials import Point
 
 _MINUTE: Final = 60
@@ -29,7 +32,7 @@ _HOUR: Final = 60 * _MINUTE
 _DAY: Final = 24 * _HOUR
 # A simulation begins at midnight. So a run resumes in the next minute, in the afternoon, and late
 # in the evening of another day, month and year.
-_DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
+DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
 _MAX_TIMERS: Final = 3  # that get a downtime of their own, besides the last one
 
 
@@ -59,7 +62,7 @@ class TrialSearch:
         self._kinds.clear()
         return self.without_cancellation()
 
-    def learn(self, execution: Execution) -> None:
+    def learn(self, execution: ProgramExecution) -> None:
         """Add the trials that follow from one that has passed."""
         trial = execution.trial
         if trial.crash is not None:
@@ -109,7 +112,7 @@ class TrialSearch:
         is_in_step = trial.crash is not None and trial.crash.is_in_step
         if trial in self._first_of_their_kinds:
             # The points around the step have all of them, and a step has many awaits.
-            fixed = _DOWNTIMES[-1:] if is_in_step else _DOWNTIMES
+            fixed = DOWNTIMES[-1:] if is_in_step else DOWNTIMES
             downtimes.update(int(min(each, self._max_downtime)) for each in fixed)
         elif is_in_step or trial.cancel is not None:
             return

@@ -1,4 +1,4 @@
-"""`Subject`: the program that a sweep tests, and the user's functions around it."""
+"""`Subject`: the programs that a sweep tests, and the user's functions around it."""
 
 from __future__ import annotations
 
@@ -6,23 +6,30 @@ import inspect
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
+from effactor._quoting import quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.simulation.reports.explain import SWEEP
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-    from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import Actors
 
     ProgramFunction = Callable[..., Program[Any, Any, Any]]
+    Client = Callable[[Durable], Awaitable[object]]
 
 RUN: Final = "sweep"
+"""The id of the run in a sweep of one program."""
 FILE: Final = "sim.db"
+
+
+def of_run(run: str) -> str:
+    """Return the words that say to which run something belongs; none for the one program."""
+    return "" if run == RUN else f" of the run {quoted(run)}"
 
 
 class GivenSignal(NamedTuple):
@@ -36,12 +43,12 @@ class Release(NamedTuple):
     """The code of a process.
 
     Attributes:
-        program: The call that starts the run.
+        program: The call that starts the run; None if a client starts them.
         functions: The `programs` of its `Durable`.
         replaced: The names of the functions that an upgrade has brought.
     """
 
-    program: Program[Any, Any, Any]
+    program: Program[Any, Any, Any] | None
     functions: Sequence[ProgramFunction]
     replaced: Sequence[str] = ()
 
@@ -55,9 +62,8 @@ class Release(NamedTuple):
                 "a run stores the name of its program, so give the new function the old name"
             )
         program: Any = self.program
-        replacement = new.get(program.function.function.__name__)
-        if replacement is not None:
-            program = replacement(*program.args, **program.kwargs)
+        if type(program) is Block and program.function.function.__name__ in new:
+            program = new[program.function.function.__name__](*program.args, **program.kwargs)
         return Release(program, list((old | new).values()), list(new))
 
 
@@ -89,7 +95,7 @@ class Subject:
 
     Attributes:
         release: The code of the first process.
-        upgrade: The code of the second, if it differs.
+        upgrade: The code of the later ones, if it differs.
     """
 
     release: Release
@@ -114,6 +120,14 @@ class Subject:
             shared=self.shared,
         )
 
+    def former_programs(self, release: Release) -> list[Any]:
+        """Return the bodies that the release has replaced, and that other code may still call."""
+        return [
+            getattr(function, "__effactor_program__", None)
+            for function in self.release.functions
+            if release is self.upgrade
+        ]
+
     async def reset(self, system: ActorSystem) -> None:
         """Call `setup`."""
         await _call(self.setup, system, system)
@@ -122,11 +136,12 @@ class Subject:
         """Call `on_start`."""
         await _call(self.on_start, system, system)
 
-    async def verify(self, outcome: Exit[Any, Any], system: ActorSystem) -> None:
-        """Call `check`, and raise if it fails."""
+    async def verify(self, outcome: object, system: ActorSystem) -> None:
+        """Call `check` with an exit, or with those of all runs, and raise if it fails."""
         answer = await _call(self.check, outcome, system)
         if answer is not None and not answer:
-            raise AssertionError(f"check returned {answer!r}; the run ended with {outcome!r}")
+            runs = "the runs" if type(outcome) is dict else "the run"
+            raise AssertionError(f"check returned {answer!r}; {runs} ended with {outcome!r}")
 
 
 async def _call(function: Callable[..., Any] | None, first: object, system: ActorSystem) -> object:

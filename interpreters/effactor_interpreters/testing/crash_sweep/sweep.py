@@ -8,21 +8,32 @@ happened at all? Only then is the run cancelled. Otherwise the verdict says that
 
 from __future__ import annotations
 
+import inspect
 import logging
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from contextvars import copy_context
-from typing import Any, Final, final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_callable, check_type, to_seconds, waiting_time
+from effactor._arguments import (
+    Duration,
+    check_callable,
+    check_type,
+    count,
+    to_seconds,
+    waiting_time,
+)
 from effactor.errors import BadToken, RunStuck, Unencodable
 from effactor.programs._exits import Interrupted
 from effactor.programs._program import Program
-from effactor.programs._structure import is_program
+from effactor.programs._structure import function_name, is_program
+from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.sql.snapshots import JournalSnapshot
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -36,22 +47,35 @@ from effactor_interpreters.simulation.scenario.arguments import check_count, che
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.world.world import SimulatedWorld
 from effactor_interpreters.testing.crash_sweep.audit import Audit
-from effactor_interpreters.testing.crash_sweep.execution import MAX_ROUNDS, Execution
+from effactor_interpreters.testing.crash_sweep.client_execution import ClientExecution
+from effactor_interpreters.testing.crash_sweep.client_search import ClientSearch
+from effactor_interpreters.testing.crash_sweep.execution import Execution
+from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
 from effactor_interpreters.testing.crash_sweep.processes import Process
+from effactor_interpreters.testing.crash_sweep.program_execution import ProgramExecution
 from effactor_interpreters.testing.crash_sweep.search import TrialSearch
 from effactor_interpreters.testing.crash_sweep.set_order import (
     LISTS_READ_SETS_DIRECTLY,
     can_order_sets,
 )
-from effactor_interpreters.testing.crash_sweep.story import story_of
-from effactor_interpreters.testing.crash_sweep.subject import GivenSignal, Subject, release_of
-from effactor_interpreters.testing.crash_sweep.trials import Trial
+from effactor_interpreters.testing.crash_sweep.subject import (
+    GivenSignal,
+    Release,
+    Subject,
+    release_of,
+)
+from effactor_interpreters.testing.crash_sweep.trials import ClientTrial, Trial
+
+if TYPE_CHECKING:
+    from effactor_interpreters.testing.crash_sweep.subject import Client
 
 _OUT_OF_FUEL: Final = VirtualOwner.out_of_fuel
+_ORDERS: Final = 10
+_CRASHES: Final = 1
 
 
 def crash_sweep(
-    program: Program[Any, Any, Any],
+    program: Program[Any, Any, Any] | Callable[[Durable], Awaitable[object]],
     check: Callable[..., object] | Program[Any, Any, Any] | None = None,
     *,
     actors: Actors = (),
@@ -62,6 +86,9 @@ def crash_sweep(
     signals: Mapping[str, object] | Sequence[tuple[str, object]] = (),
     setup: Callable[[], object] | None = None,
     on_start: Callable[[ActorSystem], object] | None = None,
+    orders: int | None = None,
+    crashes: int | None = None,
+    journal: str | None = None,
     max_downtime: Duration = math.inf,
     late_signals: bool = True,
     cancel: bool = True,
@@ -82,6 +109,14 @@ def crash_sweep(
       that would wait for ever gets it at last, so each run ends.
     * The run is cancelled at each point, and the process dies at each point of its finalizers.
 
+    For several runs, pass a client, `async def scenario(durable)`, which starts, signals and
+    cancels them, and begins again after each crash. Each step then waits for up to 10 virtual
+    milliseconds, so that runs overtake each other. The process dies at each point of each of the
+    *orders*, and the downtimes are drawn.
+
+    The check comes when all runs have ended, also those that runs and actors have started. A run
+    that never ends fails the sweep, so a client cancels its schedules.
+
     The sweep also fails if the body of a program reads a clock, draws a random value, calls
     `hash()`, or begins steps that depend on the order of a set.
 
@@ -91,14 +126,16 @@ def crash_sweep(
     write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
 
     Args:
-        program: A call of a function with `@program`, such as `checkout("ada")`.
+        program: A call of a function with `@program`, such as `checkout("ada")`; or a client.
         check: A function with `def`, `async def` or `@program`, which is called after each run; or
-            a program. It may take the run's `Exit`, such as `Succeeded(5)`, and as a second
-            argument, or by the name `system`, the live `ActorSystem`. It fails by raising, or by
-            returning a false value other than None. Without it, the run must end without a defect;
-            a failure such as `Timeout` passes. A stuck or endless run always fails.
+            a program. It may take the run's `Exit`, such as `Succeeded(5)`; with a client, a dict
+            of the exits of all runs by id. As a second argument, or by the name `system`, it may
+            take the live `ActorSystem`. It fails by raising, or by returning a false value other
+            than None. Without it, the runs must end without a defect; a failure such as `Timeout`
+            passes. A stuck or endless run always fails.
         actors: The virtual actors, as for `Durable`.
-        programs: Further functions with `@program`, for `Again`.
+        programs: The functions with `@program` that a client, `Again`, `free_run` or `free_start`
+            starts.
         upgrade: Functions with `@program` that replace those of the same names after each crash,
             as a deployment does. A run that is stuck then fails the sweep, with its reason.
         handlers: As for `Durable`.
@@ -109,6 +146,11 @@ def crash_sweep(
             world, which survive the crash, as `setup=charges.clear` does.
         on_start: Is called with the system of each process, before the run starts or resumes. It
             may be async, and spawns plain actors.
+        orders: For a client, the number of orders of events to try; by default 10.
+        crashes: For a client, the most crashes of one trial; by default 1. The places of the later
+            ones are drawn.
+        journal: For a client, the runs and actors with which each trial begins, from
+            `Durable.snapshot`. The clock begins at the time of the snapshot.
         max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
         late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists.
         cancel: Whether the run may be cancelled; *check* then gets `Interrupted()`. It is first
@@ -127,7 +169,8 @@ def crash_sweep(
 
     Raises:
         BadToken: If *token* is not from a sweep, or the run ends before its crash or cancellation.
-        ValueError: If *upgrade* replaces no program.
+        ValueError: If *upgrade* replaces no program, if *journal* is no snapshot, or if an option
+            is only for a client, or only for one program.
     """
     checker: Any = (lambda: check) if is_program(check) else check
     for name, function in {"check": checker, "setup": setup, "on_start": on_start}.items():
@@ -140,7 +183,23 @@ def crash_sweep(
     check_count(SWEEP, "max_steps", max_steps)
     max_downtime = to_seconds(max_downtime)
     waiting_time(SWEEP, max_downtime, "max_downtime")
-    release = release_of(program, programs)
+    is_client = callable(program) and not is_program(program)
+    if is_client:
+        _check_client(program, programs)
+        is_given = {"signals": bool(signals), "late_signals": not late_signals}
+        _refuse(is_given, "one program", "let the client send its signals")
+        release = Release(None, programs)
+    else:
+        options = {"orders": orders, "crashes": crashes, "journal": journal}
+        is_given = {name: value is not None for name, value in options.items()}
+        _refuse(is_given, "a client", "pass `async def scenario(durable)`, which starts the run")
+        release = release_of(cast("Program[Any, Any, Any]", program), programs)
+    orders = _ORDERS if orders is None else orders
+    crashes = _CRASHES if crashes is None else crashes
+    check_count(SWEEP, "orders", orders)
+    count(SWEEP, "crashes", crashes, 0)
+    check_type(SWEEP, "journal", journal, str | None, "the text of `await durable.snapshot(ids)`")
+    snapshot = None if journal is None else JournalSnapshot.loads(SWEEP, journal)
     subject = Subject(
         release=release,
         upgrade=release.upgraded(upgrade) if upgrade else None,
@@ -160,10 +219,37 @@ def crash_sweep(
         quiet = _EachErrorOnce()
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
-        sweep = _Sweep(subject, cleanup, needs_travel=temporal)
+        findings = _SweepFindings(subject, needs_travel=temporal)
+        if is_client:
+            clients = _ClientSweep(subject, cleanup, findings, cast("Client", program), snapshot)
+            if token is not None:
+                return clients.replay(token)
+            return clients.search(seed, orders, crashes, max_downtime)
+        sweep = _ProgramSweep(subject, cleanup, findings)
         if token is not None:
             return sweep.replay(token)
         return sweep.search(seed, max_downtime, may_delay=late_signals, may_cancel=cancel)
+
+
+def _check_client(client: Any, programs: Sequence[object]) -> None:
+    name = function_name(client)
+    if hasattr(client, "__effactor_program__"):
+        raise TypeError(f"{SWEEP}: program must be a call, got the function {name}; call it")
+    try:
+        inspect.signature(client).bind("durable")
+    except TypeError:
+        raise TypeError(
+            f"{SWEEP}: a client takes one argument; write `async def {name}(durable)`"
+        ) from None
+    if not programs:
+        raise ValueError(f"{SWEEP}: a client needs programs=, the functions that its runs call")
+
+
+def _refuse(is_given: Mapping[str, bool], kind: str, way_out: str) -> None:
+    """Raise for an option that this sweep would ignore, because it is for another *kind*."""
+    for name, has_value in is_given.items():
+        if has_value:
+            raise ValueError(f"{SWEEP}: {name} is only for the sweep of {kind}; {way_out}")
 
 
 def _signals_of(signals: Any) -> list[GivenSignal]:
@@ -212,61 +298,48 @@ class _SweepVerdict(Verdict):
 
 
 @final
-class _Sweep:
-    """The trials of one call, and what they have shown."""
+class _ProgramSweep:
+    """The trials of one program."""
 
-    def __init__(self, subject: Subject, dead: ExitStack, *, needs_travel: bool) -> None:
+    def __init__(self, subject: Subject, dead: ExitStack, findings: _SweepFindings) -> None:
         self._subject = subject
         self._dead = dead
-        self._needs_travel = needs_travel
-        self._runs = 0
-        self._audit = Audit()
-        self._failure: Failure | None = None
-        # It waits for the end of the search, because a crash shows better what the harm is.
-        self._impure: Failure | None = None
-        self._travel_errors: dict[str, Unencodable] = {}  # by their reasons
-        self._travelled: set[str] = set()  # the texts of the steps
-        self._not_covered: dict[str, None] = {}
-        self._programs_run: set[str] = set()  # as a whole run, or after an `Again`
+        self._findings = findings
 
     def replay(self, token: str) -> Verdict:
         """Run the trial of a token."""
         trial = Trial.from_token(token)
         if trial.late is not None and trial.late.number >= len(self._subject.signals):
             raise BadToken(token, "it delays a signal that is not in signals=")
-        execution = self._run(trial)
-        has_missed_crash = trial.crash is not None and not execution.crashed_at
-        has_missed_cancel = trial.cancel is not None and not execution.cancelled_at
-        if execution.error is None and (has_missed_crash or has_missed_cancel):
-            what = "crash" if has_missed_crash else "cancellation"
-            raise BadToken(token, f"the run ends before this {what}; sweep again without a token")
+        self._findings.replay(ProgramExecution(self._subject, trial, self._dead))
         return self._verdict(trial.seed)
 
     def search(
         self, seed: int, max_downtime: float, *, may_delay: bool, may_cancel: bool
     ) -> Verdict:
         """Run trials until one fails, or none is left."""
+        findings = self._findings
         late_signals = len(self._subject.signals)
         if late_signals and not may_delay:
             late_signals = 0
-            self._not_covered["late signals, because of late_signals=False"] = None
+            findings.leave_out("late signals, because of late_signals=False")
         search = TrialSearch(seed, late_signals, max_downtime)
         self._run_all(search, search.without_cancellation())
-        if self._failure is not None or self._impure is not None:
+        if findings.failure is not None:
             return self._verdict(seed)
         if not may_cancel:
-            self._not_covered["cancellation, because of cancel=False"] = None
+            findings.leave_out("cancellation, because of cancel=False")
         elif self._check_accepts_cancellation(seed):
             self._run_all(search, search.with_cancellation())
         else:
             reason = "the check rejects a run that is cancelled before it has done anything"
-            self._not_covered[f"cancellation, because {reason}"] = None
+            findings.leave_out(f"cancellation, because {reason}")
         return self._verdict(seed)
 
     def _run_all(self, search: TrialSearch, trials: Iterable[Trial]) -> None:
         for trial in trials:
-            execution = self._run(trial)
-            if self._failure is not None:
+            execution = ProgramExecution(self._subject, trial, self._dead)
+            if not self._findings.passes(execution):
                 return
             search.learn(execution)
 
@@ -284,21 +357,98 @@ class _Sweep:
             return True
         return Process(seed, subject.max_steps).live(main, copy_context()).ok
 
-    def _run(self, trial: Trial) -> Execution:
+    def _verdict(self, seed: int) -> Verdict:
+        return self._findings.verdict(seed, "a second crash of one run, other orders of events")
+
+
+@final
+class _ClientSweep:
+    """The trials of a client."""
+
+    def __init__(
+        self,
+        subject: Subject,
+        dead: ExitStack,
+        findings: _SweepFindings,
+        client: Client,
+        journal: JournalSnapshot | None,
+    ) -> None:
+        self._findings = findings
+        self._execution_of = partial(
+            ClientExecution, subject, dead=dead, client=client, journal=journal
+        )
+
+    def replay(self, token: str) -> Verdict:
+        """Run the trial of a token."""
+        trial = ClientTrial.from_token(token)
+        self._findings.replay(self._execution_of(trial))
+        return self._findings.verdict(trial.seed, "all other trials")
+
+    def search(self, seed: int, orders: int, crashes: int, max_downtime: float) -> Verdict:
+        """Run trials until one fails, or none is left."""
+        search = ClientSearch(seed, orders, crashes, max_downtime)
+        for trial in search.trials():
+            execution = self._execution_of(trial)
+            if not self._findings.passes(execution):
+                break
+            search.learn(execution)
+        self._findings.leave_out("cancellations and late signals, other than those of the client")
+        if orders == 1 and crashes and max_downtime:
+            self._findings.leave_out("downtimes, because of orders=1")
+        if crashes > 1:
+            self._findings.leave_out("most places of the crashes that follow the first")
+        return self._findings.verdict(seed, f"more than orders={orders} and crashes={crashes}")
+
+
+@final
+class _SweepFindings:
+    """Runs the trials of one call, and keeps what they have shown."""
+
+    def __init__(self, subject: Subject, *, needs_travel: bool) -> None:
+        self._subject = subject
+        self._needs_travel = needs_travel
+        self._runs = 0
+        self._audit = Audit()
+        self._failure: Failure | None = None
+        # It waits for the end of the search, because a crash shows better what the harm is.
+        self._impure: Failure | None = None
+        self._travel_errors: dict[str, Unencodable] = {}  # by their reasons
+        self._travelled: set[str] = set()  # the texts of the steps
+        self._not_covered: dict[str, None] = {}
+        self._programs_run: set[str] = set()  # as a whole run, or after an `Again`
+
+    @property
+    def failure(self) -> Failure | None:
+        """What the verdict reports, if the sweep ends now."""
+        return self._failure or self._impure
+
+    def leave_out(self, text: str) -> None:
+        """Note something that the sweep does not try."""
+        self._not_covered[text] = None
+
+    def replay(self, execution: Execution) -> None:
+        """Run the trial of a token; raise `BadToken` if it does not fit."""
+        self.passes(execution)
+        missed = execution.missed()
+        if execution.error is None and missed is not None:
+            reason = f"the run ends before this {missed}; sweep again without a token"
+            raise BadToken(execution.token(), reason)
+
+    def passes(self, execution: Execution) -> bool:
+        """Run a trial; return whether the search continues."""
         self._runs += 1
-        execution = Execution(self._subject, trial, self._dead)
         execution.run()
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
         if execution.has_skipped_awaits:
-            self._not_covered[f"more than {MAX_ROUNDS} rounds of a loop inside a step"] = None
+            self.leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
         self._programs_run |= {each.journal[0].key for each in execution.history.generations}
         self._try_travel(execution)
         if self._needs_travel:
             error = error or next(iter(self._travel_errors.values()), None)
         if error is not None:
-            story = [*story_of(execution, self._subject)]
+            story = [*execution.story()]
             if self._impure is not None and isinstance(error, RunStuck):
                 story.append(self._impure.deviations[0])
             self._failure = self._failure_of(execution, error, story)
@@ -307,7 +457,7 @@ class _Sweep:
             if impurity is not None:
                 story = [impurity.cause, "a replay of the finished run has shown that"]
                 self._impure = self._failure_of(execution, impurity.error, story)
-        return execution
+        return error is None
 
     def _try_travel(self, execution: Execution) -> None:
         steps = [step for step in execution.history.steps if step.text not in self._travelled]
@@ -322,12 +472,13 @@ class _Sweep:
                 self._travel_errors.setdefault(error.reason, Unencodable(step.text, error.reason))
 
     def _failure_of(self, execution: Execution, error: BaseException, story: list[str]) -> Failure:
-        token = execution.trial.token()
+        token = execution.token()
         trace = execution.trace
         return Failure(error, token, tuple(story), trace, schedule=self._runs, strategy=SWEEP)
 
-    def _verdict(self, seed: int) -> Verdict:
-        failure = self._failure or self._impure
+    def verdict(self, seed: int, other_trials: str) -> Verdict:
+        """Make the result. *other_trials* names those that this kind of sweep never tries."""
+        failure = self.failure
         return _SweepVerdict(
             ok=failure is None,
             runs=self._runs,
@@ -336,10 +487,10 @@ class _Sweep:
             bound=None,
             strategy=SWEEP,
             seed=seed,
-            left_out=() if failure is not None else tuple(self._limits()),
+            left_out=() if failure is not None else tuple(self._limits(other_trials)),
         )
 
-    def _limits(self) -> Iterator[str]:
+    def _limits(self, other_trials: str) -> Iterator[str]:
         for text in self._audit.reach.unreached():
             yield f"never reached: {text}"
         for error in self._travel_errors.values():
@@ -357,5 +508,5 @@ class _Sweep:
         elif LISTS_READ_SETS_DIRECTLY:
             yield "not tried: other orders of a set in [*a_set] and extend(a_set), on this Python"
         yield "not tried: a crash inside of a plain def function, which has no await"
-        yield "not tried: a second crash of one run, other orders of events, failures of your fakes"
+        yield f"not tried: {other_trials}, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"

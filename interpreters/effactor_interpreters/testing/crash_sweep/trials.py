@@ -1,4 +1,4 @@
-"""`Trial`: what happens to one run of a sweep, and its token."""
+"""`Trial` and `ClientTrial`: what happens in one run of a sweep, and its token."""
 
 from __future__ import annotations
 
@@ -16,10 +16,14 @@ _TOKEN: Final = re.compile(
     r"(-signal-(?P<signal>\d+)-(?P<arrival>last|down|restart|\d+\.\d+))?"
     r"-seed-(?P<seed>\d+)"
 )
+_CLIENT_TOKEN: Final = re.compile(
+    r"order-(?P<order>\d+)(-crash-\d+\.\d+-down-\d+)*-seed-(?P<seed>\d+)"
+)
+_CRASH: Final = re.compile(r"-crash-(\d+\.\d+)-down-(\d+)")
 
 
 class RunMoment(NamedTuple):
-    """A moment in the first process of a run. Trials agree on it as long as they do the same.
+    """A moment in one process. Trials agree on it as long as they do the same.
 
     Attributes:
         transaction: The number of a transaction that writes, from 1.
@@ -117,7 +121,7 @@ class Trial(NamedTuple):
         """Read a token, or raise `BadToken`."""
         found = _TOKEN.fullmatch(str(token))
         if found is None:
-            raise BadToken(token, "it is not the token of a crash sweep")
+            raise BadToken(token, "it is not the token of a crash sweep of one program")
         trial = cls(int(found["seed"]), downtime=int(found["downtime"]))
         if found["crash"] != "0":
             trial = trial._replace(crash=RunMoment.loads(found["crash"]))
@@ -135,3 +139,41 @@ def _arrival_of(text: str) -> Arrival:
             return text
         case _:
             return RunMoment.loads(text)
+
+
+class PlannedCrash(NamedTuple):
+    """When a process dies, and the seconds until the next one starts."""
+
+    moment: RunMoment
+    downtime: int
+
+
+class ClientTrial(NamedTuple):
+    """What happens to the runs of a client.
+
+    Attributes:
+        seed: That of the sweep.
+        order: Which of its orders of events this trial has, from 0.
+        crashes: One for each process but the last.
+    """
+
+    seed: int
+    order: int
+    crashes: tuple[PlannedCrash, ...] = ()
+
+    def token(self) -> str:
+        """Write it as a text that `from_token` reads."""
+        crashes = [f"-crash-{each.moment.dumps()}-down-{each.downtime}" for each in self.crashes]
+        return f"order-{self.order}{''.join(crashes)}-seed-{self.seed}"
+
+    @classmethod
+    def from_token(cls, token: str) -> Self:
+        """Read a token, or raise `BadToken`."""
+        found = _CLIENT_TOKEN.fullmatch(str(token))
+        if found is None:
+            raise BadToken(token, "it is not the token of a crash sweep of a client")
+        crashes = [
+            PlannedCrash(RunMoment.loads(moment), int(downtime))
+            for moment, downtime in _CRASH.findall(token)
+        ]
+        return cls(int(found["seed"]), int(found["order"]), tuple(crashes))

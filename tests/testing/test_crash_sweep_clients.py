@@ -1,0 +1,393 @@
+"""The sweep of a client with several runs: across a deployment, and from a real journal."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    Succeeded,
+    free_ask,
+    free_call,
+    free_run,
+    free_signal,
+    free_sleep,
+    free_start,
+    gather,
+    program,
+    virtual,
+)
+from effactor.coordination import Limit
+from effactor.errors import BadToken, RunStuck
+from effactor.interpreters import Durable, Failure, Verdict, crash_sweep, simulate
+from effactor.programs import Again, step_key
+from effactor_interpreters.durable.sql import snapshots
+from effactor_interpreters.storage.database import schema
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from effactor import Program
+
+pytestmark = pytest.mark.slow
+
+outside: dict[str, Any] = {}
+
+
+def failure_of(verdict: Verdict) -> Failure:
+    assert verdict.failure is not None, str(verdict)
+    return verdict.failure
+
+
+def starts(**runs: Program[Any, Any, Any]) -> Callable[[Durable], Awaitable[None]]:
+    async def scenario(durable: Durable) -> None:
+        await asyncio.gather(*[durable.start(call, id=run) for run, call in runs.items()])
+
+    return scenario
+
+
+# ---------------------------------------------------------------- three runs and a crash
+
+
+def lock(who: str) -> bool:
+    return bool(outside.setdefault("lock", who) == who)
+
+
+def unlock() -> None:
+    outside.pop("lock", None)  # the fault: it does not look whose lock it is
+
+
+def read_stock() -> int:
+    return int(outside.get("stock", 10))
+
+
+def write_stock(stock: int) -> None:
+    outside["stock"] = stock
+
+
+@program
+def take_one() -> Do[None]:
+    stock = yield from free_call(read_stock)
+    yield from free_call(write_stock, stock - 1)
+
+
+@program
+def sell(who: str) -> Do[None]:
+    while not (yield from free_call(lock, who)):
+        yield from free_sleep(0.005)
+    yield from take_one()
+    yield from free_call(unlock)
+
+
+@program
+def sell_within_limit() -> Do[None]:
+    yield from Limit("stock", 1).with_permit(take_one())
+
+
+def test_a_race_that_needs_three_runs_and_a_crash_is_found_and_replayed() -> None:
+    def sweep(**options: Any) -> Verdict:
+        three = starts(a=sell("a"), b=sell("b"), c=sell("c"))
+        return crash_sweep(
+            three, lambda: read_stock() == 7, programs=[sell], setup=outside.clear, **options
+        )
+
+    assert sweep(crashes=0).ok
+    failure = failure_of(sweep())
+    story = "\n".join(failure.deviations)
+    assert re.search(r"`call unlock\(\)` of the run '.' ran twice", story)
+    assert failure_of(sweep(token=failure.token)).deviations == failure.deviations
+
+
+def test_a_sweep_that_passes_gives_its_check_all_exits_and_claims_no_proof() -> None:
+    def check(exits: dict[str, object]) -> None:
+        assert exits == {"a": Succeeded(None), "b": Succeeded(None)}
+        assert read_stock() == 8
+
+    two = starts(a=sell_within_limit(), b=sell_within_limit())
+    verdict = crash_sweep(two, check, programs=[sell_within_limit], setup=outside.clear, orders=1)
+    assert verdict.ok, str(verdict)
+    assert not verdict.exhausted
+    assert "not tried: more than orders=1 and crashes=1" in str(verdict)
+
+
+def attempt() -> None:
+    outside["attempts"] = outside.get("attempts", 0) + 1
+
+
+@program
+def attempts() -> Do[None]:
+    yield from free_call(attempt)
+
+
+def test_a_fault_that_needs_two_crashes_is_found_only_with_two() -> None:
+    def sweep(**options: Any) -> Verdict:
+        return crash_sweep(
+            starts(a=attempts()),
+            lambda: outside["attempts"] <= 2,
+            programs=[attempts],
+            setup=outside.clear,
+            **options,
+        )
+
+    assert sweep(orders=2).ok
+    failure = failure_of(sweep(crashes=2, orders=30))
+    assert failure.deviations[1].startswith("the next process died before it stored the result")
+    assert not sweep(token=failure.token).ok
+
+
+# ---------------------------------------------------------------- runs that never end
+
+
+@program
+def waits() -> Do[None]:
+    yield from free_signal("paid")
+
+
+@program
+def daily() -> Do[Again]:
+    yield from free_sleep(86_400)
+    return Again(daily())
+
+
+@program
+def starts_daily() -> Do[None]:
+    yield from free_start(daily(), id="daily")
+
+
+def test_a_run_that_waits_for_ever_fails_the_sweep_and_is_named() -> None:
+    error = failure_of(crash_sweep(starts(a=waits()), programs=[waits])).error
+    assert "the run 'a', waits(), waits for signal 'paid'" in str(error)
+
+
+def test_a_schedule_fails_the_sweep_unless_the_client_cancels_it() -> None:
+    async def two_days(durable: Durable) -> None:
+        await durable.start(daily(), id="daily")
+        await asyncio.sleep(2.5 * 86_400)
+        await durable.cancel("daily")
+
+    error = failure_of(crash_sweep(starts(a=daily()), programs=[daily], max_steps=300)).error
+    assert "cancel a schedule" in str(error)
+    assert crash_sweep(two_days, programs=[daily], orders=1).ok
+
+
+def test_one_program_that_starts_a_schedule_is_told_to_use_a_client() -> None:
+    error = failure_of(crash_sweep(starts_daily(), programs=[daily], max_steps=300)).error
+    assert "the run 'daily'" in str(error)
+    assert "sweep a client" in str(error)
+
+
+def test_a_client_that_starts_nothing_does_not_pass() -> None:
+    assert "there is no run" in str(crash_sweep(starts(), programs=[daily]))
+
+
+# ---------------------------------------------------------------- one program with other runs
+
+
+@program
+def sells_twice() -> Do[None]:
+    yield from gather([free_run(sell_within_limit()), free_start(sell_within_limit())])
+
+
+@program
+def has_a_child() -> Do[None]:
+    yield from free_run(attempts(), id="child")
+
+
+def test_one_program_is_checked_after_its_children_and_the_runs_that_it_has_started() -> None:
+    verdict = crash_sweep(
+        sells_twice(), lambda: read_stock() == 8, programs=[sell_within_limit], setup=outside.clear
+    )
+    assert verdict.ok, str(verdict)
+
+
+def test_one_program_crashes_in_its_child() -> None:
+    verdict = crash_sweep(
+        has_a_child(), lambda: outside["attempts"] == 1, programs=[attempts], setup=outside.clear
+    )
+    assert "`call attempt()` of the run 'child' ran twice" in failure_of(verdict).deviations[1]
+
+
+# ---------------------------------------------------------------- a deployment
+
+
+def charge(cents: int, currency: str = "USD") -> None:
+    outside[step_key()] = cents
+
+
+def version_of_buy(**options: str) -> Callable[[int], Program[None, Any, Any]]:
+    @program
+    def buy(cents: int) -> Do[None]:
+        yield from free_signal("approved")
+        yield from free_call(charge, cents, **options)
+
+    return buy
+
+
+def sweep_deployment(**options: str) -> Verdict:
+    old = version_of_buy()
+
+    async def one_order(durable: Durable) -> None:
+        await durable.start(old(500), id="a")
+        await durable.signal("a", "approved", key="webhook-1")
+
+    return crash_sweep(
+        one_order,
+        lambda: sum(outside.values()) == 500,
+        programs=[old],
+        upgrade=[version_of_buy(**options)],
+        setup=outside.clear,
+        orders=1,
+    )
+
+
+def test_an_argument_that_a_deployment_adds_to_a_step_is_found() -> None:
+    assert isinstance(failure_of(sweep_deployment(currency="EUR")).error, RunStuck)
+
+
+def test_after_a_deployment_the_client_still_calls_the_old_function() -> None:
+    verdict = sweep_deployment()
+    assert verdict.ok, str(verdict)
+
+
+def test_a_client_whose_signal_has_no_key_is_told_so() -> None:
+    async def scenario(durable: Durable) -> None:
+        await durable.start(waits(), id="a")
+        await durable.signal("a", "paid")
+
+    assert "give each signal a key=" in str(crash_sweep(scenario, programs=[waits], orders=1))
+
+
+# ---------------------------------------------------------------- the futures of real runs
+
+
+@dataclass(frozen=True)
+class CountRental:
+    pass
+
+
+class Shop(Actor[CountRental], persistent="shop"):
+    def __init__(self) -> None:
+        self.rentals = 0
+
+    def save_state(self) -> int:
+        return self.rentals
+
+    def load_state(self, state: int) -> None:
+        self.rentals = state
+
+    async def on_receive(self, message: CountRental) -> int:
+        self.rentals += 1
+        return self.rentals
+
+
+def refund(cents: int) -> None:
+    outside["refunded"] = outside.get("refunded", 0) + cents  # the fault: it has no key
+
+
+@program
+def rental() -> Do[int]:
+    yield from free_call(charge, 100)
+    yield from free_ask(virtual(Shop, "main"), CountRental())
+    yield from Limit("bikes", 1).with_permit(free_signal("returned"))
+    yield from free_call(refund, 100)
+    count: int = yield from free_ask(virtual(Shop, "main"), CountRental())
+    return count
+
+
+@program
+def holiday() -> Do[int]:
+    return (yield from free_run(rental(), id="rental"))
+
+
+async def production(where: str) -> str:
+    """Take a snapshot of a parent whose child waits for a permit that another run holds."""
+
+    async def until_waiting(run: str, what: str) -> None:
+        while not any(what in "".join(each.waits) for each in await durable.runs(prefix=run)):  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+
+    async with (
+        ActorSystem() as system,
+        Durable(system, where, [holiday, rental], actors=[Shop]) as durable,
+    ):
+        await durable.start(rental(), id="other")
+        await until_waiting("other", "returned")
+        await durable.start(holiday(), id="holiday")
+        await until_waiting("rental", "permit")
+        await durable.signal("rental", "returned", key="scan-1")
+        with pytest.raises(LookupError, match="no run with the id 'nobody'"):
+            await durable.snapshot(["holiday", "nobody"])
+        return await durable.snapshot(["holiday"])
+
+
+def assert_futures_are_swept(journal: str) -> None:
+    async def returns(durable: Durable) -> None:
+        await durable.signal("rental", "returned", key="scan-1")
+
+    def check(exits: dict[str, object]) -> None:
+        assert exits == {"holiday": Succeeded(3), "rental": Succeeded(3)}
+        assert outside == {"refunded": 100}
+
+    verdict = crash_sweep(
+        returns,
+        check,
+        programs=[holiday, rental],
+        actors=[Shop],
+        journal=journal,
+        setup=outside.clear,
+        orders=1,
+    )
+    assert "`call refund(100)` of the run 'rental' ran twice" in failure_of(verdict).deviations[1]
+
+
+def test_the_futures_of_a_snapshot_have_its_children_permits_signals_and_actors() -> None:
+    run = simulate(lambda: production("shop.db"))
+    assert run.value is not None, run.error
+    assert_futures_are_swept(run.value)
+    runs = Counter(row[0] for row in json.loads(run.value)["tables"]["effactor_runs"])
+    assert runs == {"holiday": 1, "rental": 1}
+
+
+def test_the_futures_of_runs_from_postgres_are_swept(postgres_url: str) -> None:
+    assert_futures_are_swept(asyncio.run(production(postgres_url)))
+
+
+def test_a_snapshot_knows_each_table() -> None:
+    tables = set(re.findall(r"CREATE TABLE IF NOT EXISTS (\w+)", schema()))
+    assert tables == {*snapshots.RUN_TABLES, *snapshots.ACTOR_TABLES, *snapshots.LEFT_OUT_TABLES}
+
+
+# ---------------------------------------------------------------- bad input
+
+
+async def without_argument() -> None:
+    pass
+
+
+@pytest.mark.parametrize(
+    ("subject", "options", "text"),
+    [
+        (starts(), {"programs": []}, "a client needs programs="),
+        (starts(), {"signals": {"paid": 1}}, "signals is only for the sweep of one program"),
+        (starts(), {"orders": 0}, "orders must be an integer >= 1"),
+        (starts(), {"crashes": -1}, "crashes must be"),
+        (starts(), {"journal": "runs.json"}, "of a file, pass its content"),
+        (starts(), {"journal": '{"format": 1, "taken": 0, "tables": {}}'}, "take a new snapshot"),
+        (starts(), {"token": "crash-0-down-0-seed-0"}, "sweep of a client"),
+        (starts(a=attempts()), {"token": "order-0-crash-99.0-down-0-seed-0"}, "before this crash"),
+        (without_argument, {}, "a client takes one argument"),
+        (attempts(), {"orders": 3}, "orders is only for the sweep of a client"),
+    ],
+)
+def test_bad_input_is_refused(subject: Any, options: dict[str, Any], text: str) -> None:
+    with pytest.raises((TypeError, ValueError, BadToken), match=text):
+        crash_sweep(subject, **{"programs": [attempts], **options})
