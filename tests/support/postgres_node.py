@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 from uuid import uuid4
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Generator, Sequence
 
 USER: Final = "tester"
 PASSWORD: Final = "open-sesame"  # noqa: S105 - of a server that lives for one test run
@@ -51,7 +51,11 @@ def _programs() -> Path:
 class PostgresNode:
     """A server with the superuser `USER`. `new_database` gives the URL of an empty store."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(
+        self, folder: Path, standby_of: PostgresNode | None = None, settings: Sequence[str] = ()
+    ) -> None:
+        """Start an empty server, or a standby of another. *settings* override the usual ones."""
+        self._settings = (*_SETTINGS, *settings)
         self._programs = _programs()
         self._folder = folder
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -66,13 +70,25 @@ class PostgresNode:
             group = nobody.pw_gid
             os.chown(folder, user, group)
             self._open = partial(self._open, user=user, group=group, extra_groups=[])
-        (folder / "password").write_text(PASSWORD, encoding="utf-8")
-        (folder / "password").chmod(0o644)
+        if standby_of is None:
+            self._create_data()
+        else:
+            self._copy_data(standby_of)
+        self.start()
+
+    def _create_data(self) -> None:
+        (self._folder / "password").write_text(PASSWORD, encoding="utf-8")
+        (self._folder / "password").chmod(0o644)
         options = "--auth=scram-sha-256", "--pwfile=password", "--no-sync", "--no-locale"
         command = [self._programs / "initdb", "-U", USER, "-E", "UTF8", *options, "data"]
         if self._open(command, stdout=subprocess.DEVNULL).wait():
             raise RuntimeError("initdb has failed")
-        self.start()
+
+    def _copy_data(self, primary: PostgresNode) -> None:
+        options = "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest"
+        command = [self._programs / "pg_basebackup", "-d", primary.url, "-D", "data", *options]
+        if self._open(command).wait():
+            raise RuntimeError("pg_basebackup has failed")
 
     def url_of(self, database: str, user: str = USER, password: str = PASSWORD) -> str:
         """Return the URL of a database."""
@@ -97,7 +113,8 @@ class PostgresNode:
 
     def start(self) -> None:
         """Start it with the data that it had, and wait until it serves."""
-        command = [self._programs / "postgres", "-D", "data", "-p", str(self.port), *_SETTINGS]
+        command = [str(self._programs / "postgres"), "-D", "data", "-p", str(self.port)]
+        command += self._settings
         with self.log.open("wb") as log:
             self.process = self._open(command, stdout=log, stderr=log)
         # The pipe closes when this process ends, even by kill -9.
@@ -111,7 +128,7 @@ class PostgresNode:
         deadline = monotonic() + 120
         while True:
             output = self.log.read_text(encoding="utf-8")
-            if "ready to accept connections" in output:
+            if "ready to accept" in output:  # a standby continues with "read-only connections"
                 return
             if self.process.poll() is not None or monotonic() > deadline:
                 self.stop()
@@ -145,10 +162,12 @@ class PostgresNode:
 
 
 @contextmanager
-def new_postgres() -> Generator[PostgresNode]:
+def new_postgres(
+    standby_of: PostgresNode | None = None, settings: Sequence[str] = ()
+) -> Generator[PostgresNode]:
     """Use a new server, with its data in a temporary folder."""
     with TemporaryDirectory(prefix="postgres") as folder:
-        node = PostgresNode(Path(folder))
+        node = PostgresNode(Path(folder), standby_of, settings)
         try:
             yield node
         finally:

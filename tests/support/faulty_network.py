@@ -1,0 +1,128 @@
+"""`FaultyNetwork`: a TCP proxy between one process and a server, with the faults of a network."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from contextlib import ExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+_CHUNK = 1 << 16  # bytes
+
+
+@dataclass
+class HeldAnswer:
+    """The first answer that has all *markers*, in itself or in its request. It never arrives."""
+
+    markers: tuple[bytes, ...]
+    is_held: asyncio.Event = field(default_factory=asyncio.Event)
+    is_lost: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def lose(self) -> None:
+        """Cut its connection, now or as soon as it is held."""
+        self.is_lost.set()
+
+
+@dataclass
+class _Connection:
+    client: asyncio.StreamWriter
+    server: asyncio.StreamWriter
+    request: bytes = b""  # the latest
+
+
+class FaultyNetwork:
+    """Passes all bytes on until a test says otherwise."""
+
+    def __init__(self, url: str) -> None:
+        self._server_url = url
+        self._server_port = urlsplit(url).port
+        self._is_whole = asyncio.Event()
+        self._is_whole.set()
+        self._awaited: HeldAnswer | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    @asynccontextmanager
+    async def open(self) -> AsyncGenerator[str]:
+        """Give the URL that leads through this network."""
+        # Not a server of asyncio, which leaks a connection that arrives while it closes.
+        loop = asyncio.get_running_loop()
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.setblocking(False)
+            loop.add_reader(listener, self._accept, listener)
+            port = listener.getsockname()[1]
+            try:
+                yield self._server_url.replace(f":{self._server_port}/", f":{port}/")
+            finally:
+                loop.remove_reader(listener)
+                self.cut()
+                await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def split(self) -> None:
+        """Deliver nothing until `heal`, not even the end of a connection."""
+        self._is_whole.clear()
+
+    def heal(self) -> None:
+        """Deliver all that was sent meanwhile."""
+        self._is_whole.set()
+
+    def cut(self) -> None:
+        """End all connections. New ones can be made."""
+        for task in self._tasks:
+            task.cancel()
+
+    def hold_answer(self, *markers: str) -> HeldAnswer:
+        """Keep one future answer of the server from the process."""
+        self._awaited = HeldAnswer(tuple(marker.encode() for marker in markers))
+        return self._awaited
+
+    def _accept(self, listener: socket.socket) -> None:
+        with suppress(OSError):  # the process has ended the connection already
+            accepted, _address = listener.accept()
+            accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            task = asyncio.create_task(self._connect(accepted))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.remove)
+            task.add_done_callback(lambda _: accepted.close())
+
+    async def _connect(self, accepted: socket.socket) -> None:
+        with ExitStack() as exits, suppress(OSError):  # the server may be away
+            requests, client = await asyncio.open_connection(sock=accepted)
+            exits.callback(client.transport.abort)
+            answers, server = await asyncio.open_connection("127.0.0.1", self._server_port)
+            exits.callback(server.transport.abort)
+            connection = _Connection(client, server)
+            directions = [
+                asyncio.create_task(self._pass_requests(requests, connection)),
+                asyncio.create_task(self._pass_answers(answers, connection)),
+            ]
+            for direction in directions:
+                exits.callback(direction.cancel)
+            await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
+
+    async def _receive(self, reader: asyncio.StreamReader) -> bytes:
+        """Return the next bytes when the network delivers them; none at the end."""
+        data = b""
+        with suppress(OSError):
+            data = await reader.read(_CHUNK)
+        await self._is_whole.wait()
+        return data
+
+    async def _pass_requests(self, requests: asyncio.StreamReader, connection: _Connection) -> None:
+        while request := await self._receive(requests):
+            connection.request = request
+            connection.server.write(request)
+
+    async def _pass_answers(self, answers: asyncio.StreamReader, connection: _Connection) -> None:
+        while answer := await self._receive(answers):
+            awaited = self._awaited
+            if awaited and all(marker in connection.request + answer for marker in awaited.markers):
+                self._awaited = None
+                awaited.is_held.set()
+                await awaited.is_lost.wait()
+                return
+            connection.client.write(answer)
