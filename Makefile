@@ -23,7 +23,7 @@ export PIP_NO_COMPILE := 0
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-postgres demo-temporal chaos-temporal redis-server chromium kafka postgres temporal faust lint format types mypy pyright docs bench bench-resolves clean
+.PHONY: help setup test test-all test-core test-versions test-dist chaos durations coverage demo demo-tickets demo-redis demo-kafka demo-postgres demo-temporal chaos-temporal chaos-postgres redis-server chromium kafka postgres pgbouncer temporal faust lint format types mypy pyright docs bench bench-resolves clean
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 
@@ -40,9 +40,11 @@ help:
 	@echo "make test-dist  build the wheel and the sdist, and try each in an empty environment"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
 	@echo "make chaos-temporal  kill two workers of Temporal six times under 24 runs"
+	@echo "make chaos-postgres  kill, pause and cut off three replicas and Postgres, for ten minutes"
 	@echo "make temporal  get Temporal's development server for the tests"
 	@echo "make kafka   get Apache Kafka for the tests, through Maven"
 	@echo "make postgres  install Postgres for the tests, without a running server"
+	@echo "make pgbouncer  install PgBouncer for the tests, without a running server"
 	@echo "make durations  measure again which tests are quick"
 	@echo "make coverage  run all tests, and print which lines were run"
 	@echo "make lint    check style, formatting and the import rules"
@@ -95,7 +97,7 @@ CORE_PATHS := tests/fibers tests/live tests/simulation tests/testing tests/hosts
 test: $(call groups,test)
 	$(PYTEST) $(QUICK_PATHS) -m "not slow" $(PYTEST_ARGS)
 
-test-all: $(EVERYTHING) redis-server chromium kafka postgres temporal faust
+test-all: $(EVERYTHING) redis-server chromium kafka postgres pgbouncer temporal faust
 	$(PYTEST) $(ALL_PATHS) -m slow $(PYTEST_ARGS)
 
 # `make test-all` runs one round of a minute. Add PYTEST_ARGS=-x to stop at the first failure.
@@ -105,6 +107,10 @@ chaos: $(call groups,test) redis-server
 # `make test-all` kills twice.
 chaos-temporal: $(call groups,test) postgres temporal
 	EFFACTOR_SCHEDULES=3 pytest tests/durable/test_temporal_kills.py $(PYTEST_ARGS)
+
+# `make test-all` runs two rounds of nine faults, one of them behind PgBouncer.
+chaos-postgres: $(call groups,test) postgres pgbouncer
+	EFFACTOR_SCHEDULES=30 pytest tests/durable/test_postgres_chaos.py $(PYTEST_ARGS)
 
 # In one process, which writes the file.
 durations: $(call groups,test)
@@ -140,7 +146,7 @@ test-dist:
 
 # `coverage run -m pytest`, not `pytest --cov`: the plugins of pytest may import
 # effactor before a plugin for coverage starts to measure. It takes about twice as long.
-coverage: $(EVERYTHING) redis-server chromium kafka postgres temporal faust
+coverage: $(EVERYTHING) redis-server chromium kafka postgres pgbouncer temporal faust
 	coverage erase
 	coverage run -m $(PYTEST) $(ALL_PATHS) $(PYTEST_ARGS)
 	coverage combine --quiet
@@ -185,6 +191,12 @@ postgres:
 		[ "$$(id -u)" = 0 ] || root=sudo; \
 		echo "create_main_cluster = false" | $$root install -D -m 644 /dev/stdin $(NO_CLUSTER) && \
 		{ $(call install,initdb,postgresql); }; status=$$?; $$root rm -f $(NO_CLUSTER); exit $$status; }
+
+# The tests start a private pooler. Debian's package starts one too, which is stopped for good.
+pgbouncer: postgres
+	@command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || { \
+		{ $(call install,$@,$@); } && \
+		$$root /usr/sbin/update-rc.d pgbouncer disable && $$root /usr/sbin/service pgbouncer stop; }
 
 # The `temporal` on PATH will do; else conda-forge's; else the one that Temporal's SDK downloads,
 # which is the only way that needs the environment.
@@ -250,7 +262,7 @@ $(SCRIPTS): | $(call groups,docs)
 docs: $(call groups,test docs) $(SCRIPTS)
 	sphinx-build --jobs auto --nitpicky --fail-on-warning --fresh-env --quiet docs docs/_build/html
 
-bench: $(call groups,test bench) kafka temporal faust $(PEERS)/.group-quixstreams
+bench: $(call groups,test bench) kafka postgres temporal faust $(PEERS)/.group-quixstreams
 	python -m benchmarks
 
 # Asks pip whether each of the two environments of `make bench` can be installed, and installs nothing.

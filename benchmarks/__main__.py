@@ -27,6 +27,7 @@ from benchmarks import (
     neighbors,
     observing,
     on_kafka,
+    on_postgres,
     on_temporal,
     others,
     processes,
@@ -64,6 +65,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         processes,
         hosts,
         durable,
+        on_postgres,
         on_temporal,
         starting,
     )

@@ -99,7 +99,7 @@ async def rows(effort: Effort) -> list[Row]:
             await _replay(effort, folder / "replay.db"),
             await _longest_hold(effort, folder / "long.db"),
             *_waiting(effort, folder / "waiting.db"),
-            _in_a_process(_sweep),
+            in_a_process(_sweep),
             *await _messages(effort, folder / "actors.db"),
         ]
 
@@ -215,8 +215,8 @@ async def _longest_hold(effort: Effort, path: Path) -> Row:
 
 def _waiting(effort: Effort, path: Path) -> list[Row]:
     runs = effort.times(WAITING)
-    _in_a_process(_in_a_loop, _start_waiting, path, runs, 3)
-    seconds, used, size = _in_a_process(_in_a_loop, _resume, path, runs)
+    in_a_process(in_a_loop, _start_waiting, path, runs, 3)
+    seconds, used, size = in_a_process(in_a_loop, _resume, path, runs)
     what = f"{runs:,} runs that wait after 3 steps"
     return [
         Row(TOPIC, f"{what}: memory", size / 1e6, "MB", "all of the process", 200, at_least=False),
@@ -224,12 +224,12 @@ def _waiting(effort: Effort, path: Path) -> list[Row]:
     ]
 
 
-def _in_a_process(function: Callable[..., Any], *arguments: object) -> Any:
+def in_a_process(function: Callable[..., Any], *arguments: object) -> Any:
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
         return process.submit(function, *arguments).result()
 
 
-def _in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
+def in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
     return asyncio.run(function(*arguments))
 
 

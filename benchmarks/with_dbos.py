@@ -1,18 +1,23 @@
-"""DBOS on SQLite, as it comes: a rollback journal with full sync, which is SQLite's default."""
+"""DBOS as it comes. On SQLite that is a rollback journal with full sync, which is the default."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Generator
-from contextlib import contextmanager
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, contextmanager
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+
+from benchmarks.on_postgres import QUEUE_WIDTH, Workflows
 
 # By name: it is in the group `bench` only, and type checkers need not find it.
 DBOS: Any = import_module("dbos").DBOS
 
 FULL_SYNC = 2
+THREADS = 20  # as many as its pool has connections
+QUEUE_POLL_INTERVAL = 0.05  # seconds; with its default, a queue starts runs once a second
 
 
 def _nothing(number: int) -> int:
@@ -35,10 +40,22 @@ async def _async_count(steps: int) -> int:
     return steps
 
 
+def _parent(children: int) -> int:
+    handles = [DBOS.start_workflow(_workflow, 1) for _ in range(children)]
+    return sum(handle.get_result() for handle in handles)
+
+
+async def _async_parent(children: int) -> int:
+    handles = [await DBOS.start_workflow_async(_async_workflow, 1) for _ in range(children)]
+    return sum([await handle.get_result() for handle in handles])
+
+
 _step = DBOS.step()(_nothing)
 _async_step = DBOS.step()(_async_nothing)
 _workflow = DBOS.workflow()(_count)
 _async_workflow = DBOS.workflow()(_async_count)
+_parent_workflow = DBOS.workflow()(_parent)
+_async_parent_workflow = DBOS.workflow()(_async_parent)
 
 
 @contextmanager
@@ -55,5 +72,52 @@ def launched(path: Path) -> Generator[dict[str, Callable[[int], Awaitable[int]]]
             "def": lambda steps: asyncio.to_thread(_workflow, steps),
             "async def": _async_workflow,
         }
+    finally:
+        DBOS.destroy()
+
+
+class _Queue:
+    """It is registered at its first use, so that its polling adds nothing to the other loads."""
+
+    def __init__(self) -> None:
+        self._queue: Any = None
+        self._registering = asyncio.Lock()
+
+    async def _registered(self) -> Any:
+        async with self._registering:
+            if self._queue is None:
+                self._queue = await DBOS.register_queue_async(
+                    "queue",
+                    global_concurrency=QUEUE_WIDTH,
+                    polling_interval_sec=QUEUE_POLL_INTERVAL,
+                )
+        return self._queue
+
+    async def run(self, steps: int) -> Any:
+        queue = await self._registered()
+        handle = await asyncio.to_thread(queue.enqueue, _workflow, steps)
+        return await asyncio.to_thread(handle.get_result)
+
+    async def run_async(self, steps: int) -> Any:
+        queue = await self._registered()
+        handle = await queue.enqueue_async(_async_workflow, steps)
+        return await handle.get_result()
+
+
+@asynccontextmanager
+async def on_postgres(url: str, form: str) -> AsyncGenerator[Workflows]:
+    """Give the workflows of one form: "def" or "async def"."""
+    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "CRITICAL"})
+    DBOS.launch()
+    try:
+        if form == "async def":
+            yield Workflows(_async_workflow, _async_parent_workflow, _Queue().run_async)
+        else:
+            asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(THREADS))
+            yield Workflows(
+                lambda steps: asyncio.to_thread(_workflow, steps),
+                lambda children: asyncio.to_thread(_parent_workflow, children),
+                _Queue().run,
+            )
     finally:
         DBOS.destroy()

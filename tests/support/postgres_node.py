@@ -108,7 +108,9 @@ class PostgresNode:
 
     def sql(self, statement: str, url: str | None = None) -> list[str]:
         """Run a statement, and return its rows, with | between their values."""
-        command = [str(self._programs / "psql"), "-XAtq", "-c", statement, url or self.url]
+        # Only asyncpg takes a setting of the server as an option of its own.
+        address = (url or self.url).replace("?search_path=", "?options=-csearch_path%3D")
+        command = [str(self._programs / "psql"), "-XAtq", "-c", statement, address]
         return subprocess.check_output(command, text=True).splitlines()
 
     def start(self) -> None:

@@ -169,8 +169,9 @@ async def new_cluster(launcher: Launcher, url: str, folder: Path) -> AsyncGenera
         async with ActorSystem() as system, AsyncExitStack() as exits:
             yield Cluster(launcher, url, notes, system, exits)
         assert not notes.find("crashed")
-    finally:
-        print(notes)  # noqa: T201 - pytest shows it if the test fails
+    except BaseException as error:
+        error.add_note(f"The latest notes of the replicas:\n{notes}")
+        raise
 
 
 async def retrying(action: Callable[[], Awaitable[A]]) -> A:
