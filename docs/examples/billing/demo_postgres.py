@@ -27,11 +27,11 @@ from fake_gateway import Customer, FakeGateway
 CUSTOMERS = int(os.environ.get("CUSTOMERS", "5000"))
 DAY = "2030-01-01"
 SETTINGS = {
-    "WEBHOOK_TIMEOUT": "2",
+    "WEBHOOK_TIMEOUT": str(1 + CUSTOMERS / 100),  # with more customers, webhooks come later
     "RETRY_AFTER_DAYS": "0.00001",  # about a second
     "NO_PROXY": "127.0.0.1",
 }
-WEBHOOK_SENDERS = 8
+WEBHOOK_SENDERS = 32
 
 Process = subprocess.Popen[bytes]
 

@@ -3,13 +3,19 @@
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from datetime import date
+from uuid import uuid4
 
 import httpx
 import pytest
+from typing_extensions import override
 
-from billing_service import create_app
-from effactor.interpreters import simulate
+from billing_service import create_app, deliver
+from effactor import Succeeded
+from effactor.interpreters import Durable, Verdict, crash_sweep, simulate
 from fake_gateway import Customer, FakeGateway
+from gateway import Charge, Gateway, Outcome
+from invoices import PROGRAMS, bill_day, day_id
 
 HOUR = 3600
 DAY = 24 * HOUR
@@ -85,3 +91,71 @@ def test_a_late_webhook_does_not_answer_for_the_next_attempt() -> None:
 
     in_the_simulator(scenario)
     assert gateway.payments == {"ada": 1}
+
+
+class DirectGateway(Gateway):
+    """Calls the fake without HTTP, which makes each trial of a sweep quicker."""
+
+    def __init__(self, *customers: Customer) -> None:
+        self.customers = customers
+        self.fake = FakeGateway(customers)
+
+    def reset(self) -> None:
+        self.fake = FakeGateway(self.customers)
+
+    @override
+    async def customers_due(self, day: date) -> list[str]:
+        return await self.fake.customers_due(day)
+
+    @override
+    async def charge(self, charge: Charge) -> None:
+        await self.fake.charge(charge.key, charge)
+
+    @override
+    async def outcome(self, charge: Charge) -> Outcome | None:
+        return await self.fake.outcome(charge.key)
+
+
+def sweep(*customers: Customer) -> Verdict:
+    """Crash at each point from the start of a day to its last retry."""
+    gateway = DirectGateway(*customers)
+    day = date(2000, 1, 1)
+
+    async def send_webhooks(durable: Durable) -> None:
+        while True:
+            await deliver(durable, await gateway.fake.webhooks.get())
+
+    async def client(durable: Durable) -> None:
+        sender = asyncio.create_task(send_webhooks(durable))
+        try:
+            await durable.run(bill_day(gateway, day), id=day_id(day))
+        finally:
+            sender.cancel()
+
+    def each_has_paid_once(exits: dict[str, object]) -> None:
+        assert gateway.fake.payments == {customer.name: 1 for customer in customers}
+        assert exits[day_id(day)] == Succeeded({"due": len(customers), "paid": len(customers)})
+
+    return crash_sweep(
+        client,
+        each_has_paid_once,
+        programs=PROGRAMS,
+        shared={"gateway": gateway},
+        setup=gateway.reset,
+        orders=1,
+    )
+
+
+@pytest.mark.slow
+def test_each_customer_pays_once_wherever_the_process_dies() -> None:
+    verdict = sweep(Customer("ada", 1, webhooks=2), Customer("bob", 1, declines=1, webhooks=0))
+    print(verdict)
+    assert verdict.ok, str(verdict)
+
+
+@pytest.mark.slow
+def test_the_sweep_finds_a_charge_without_a_stable_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Charge, "key", property(lambda _charge: uuid4().hex))
+    verdict = sweep(Customer("ada", 1))
+    print(verdict)
+    assert "ran twice" in str(verdict)
