@@ -327,9 +327,16 @@ def run_transaction(make: Callable[[], Transaction[A]], connection: sqlite3.Conn
         while True:
             rows: list[Any] = []
             for values in (statement.values, *statement.more_values):
-                bound = [json.dumps(each) if type(each) is list else each for each in values]
-                rows += connection.execute(for_sqlite(statement.sql), bound).fetchall()
+                rows += connection.execute(for_sqlite(statement.sql), _by_name(values)).fetchall()
             statement = transaction.send(rows)
     except StopIteration as end:
         result: A = end.value
         return result
+
+
+def _by_name(values: tuple[object, ...]) -> dict[str, object]:
+    """To SQLite, `$1` is a parameter with the name "1". A list is passed as JSON."""
+    return {
+        str(number): json.dumps(value) if type(value) is list else value
+        for number, value in enumerate(values, start=1)
+    }

@@ -96,7 +96,7 @@ def for_postgres(sql: str) -> str:
 def for_sqlite(sql: str) -> str:
     """Spell a statement for SQLite."""
     spelled = _WORD.sub(lambda match: _filled(_SPELLINGS[match["word"]].sqlite, match), sql)
-    return spelled.replace("effactor_", "").replace("$", "?")
+    return spelled.replace("effactor_", "")
 
 
 def _filled(spelling: str, match: re.Match[str]) -> str:
