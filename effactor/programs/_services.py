@@ -30,7 +30,7 @@ S_contra = TypeVar("S_contra", contravariant=True)
 class Needs(Effect[Any], Generic[S_contra]):
     """The effect of a program that needs a service of class `S`.
 
-    An instance of a subclass, such as `Postgres`, can provide a `Database`. So type checkers accept
+    An instance of a subclass, such as Postgres, can provide a `Database`. So type checkers accept
     a `Needs[Database]` as a `Needs[Postgres]`.
 
     Attributes:

@@ -89,7 +89,7 @@ class PermitHolder(NamedTuple):
     grant: Grant
 
 
-class Taken(NamedTuple):
+class TicketOutcome(NamedTuple):
     """What `take` has done.
 
     Attributes:
@@ -232,7 +232,7 @@ def change(
     return LimitChanges(usable_at, conflicts, others)
 
 
-def take(request: PermitRequest) -> Transaction[Taken]:
+def take(request: PermitRequest) -> Transaction[TicketOutcome]:
     """Put the key of one step into the line as a ticket, and serve the line.
 
     Raises:
@@ -241,7 +241,7 @@ def take(request: PermitRequest) -> Transaction[Taken]:
     changes = yield from change([request], [])
     if changes.conflicts:
         raise SizeConflict(changes.conflicts[request.key])
-    return Taken(changes.usable_at[request.key], changes.grants)
+    return TicketOutcome(changes.usable_at[request.key], changes.grants)
 
 
 def give_back(request: PermitRequest, ticket: str, *, was_used: bool) -> Transaction[list[Grant]]:

@@ -54,7 +54,7 @@ _OUR_OPTION: Final = "prepared_statements"
 # A file has its format in its header. The identity tells whether two connections use these tables.
 _FORMAT_TABLE: Final = "CREATE TABLE effactor_format (format bigint, identity text)"
 _SET_FORMAT: Final = "INSERT INTO effactor_format VALUES ($1, gen_random_uuid())"
-# It reads the catalog itself: `to_regclass` may answer from a cache that is older than a lock.
+# It reads the catalog itself: to_regclass() may answer from a cache that is older than a lock.
 _HAS_TABLES: Final = """
     SELECT 1 FROM pg_tables
     WHERE tablename = 'effactor_format' AND schemaname = ANY(current_schemas(false))

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.restarts import RestartPlan
     from effactor_interpreters.durable.run_steps import RunToStart
-    from effactor_interpreters.durable.sql.inbox import Arrival
+    from effactor_interpreters.durable.sql.inbox import StoredItem
     from effactor_interpreters.storage.transactions import Transaction
 
 _INSERT_CHILD: Final = """
@@ -68,7 +68,7 @@ def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]
     return steps | {step for [step] in earlier}
 
 
-def cancel(runs: Sequence[str], now: float) -> Transaction[list[Arrival]]:
+def cancel(runs: Sequence[str], now: float) -> Transaction[list[StoredItem]]:
     """Cancel those of these children whose exits are still awaited.
 
     Any other has ended, and an operator may have restarted it since.
@@ -84,7 +84,7 @@ def cancel_all(parent: str, now: float) -> Transaction[None]:
     yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now)
 
 
-def tell_parent(child: str, exit_body: str, now: float) -> Transaction[list[Arrival]]:
+def tell_parent(child: str, exit_body: str, now: float) -> Transaction[list[StoredItem]]:
     """Send the exit of a run that has just ended to its parent, if it has one that waits."""
     parents = yield from execute(_STOP_AWAITING, child)
     items = [NewItem(parent, "signal", exit_signal(child), exit_body) for [parent] in parents]

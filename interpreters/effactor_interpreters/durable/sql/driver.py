@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.sql.engine_steps import EngineSteps
-    from effactor_interpreters.durable.sql.inbox import Arrival, InboxItem
+    from effactor_interpreters.durable.sql.inbox import InboxItem, StoredItem
     from effactor_interpreters.durable.sql.leases import Lease
     from effactor_interpreters.durable.sql.ownership import Claim
     from effactor_interpreters.durable.steps import DurableStep
@@ -282,7 +282,7 @@ class SqlDriver:
         number = machine.next_number
         unread = [event.key for event in machine.unread() if event.kind == "signal"]
 
-        def end() -> Transaction[tuple[list[str], list[Arrival]]]:
+        def end() -> Transaction[tuple[list[str], list[StoredItem]]]:
             now = self._host.now()
             names = yield from journal.end(update, ending, number, unread, now)
             return names, (yield from children.tell_parent(self.run, ending.body, now))

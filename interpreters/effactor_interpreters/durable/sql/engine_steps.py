@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import Programs
-    from effactor_interpreters.durable.sql.inbox import Arrival
+    from effactor_interpreters.durable.sql.inbox import StoredItem
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.storage.database import Database
@@ -98,7 +98,7 @@ class _StepLine:
 
 class _CommittedSteps(NamedTuple):
     outcomes: dict[str, StepOutcome]  # by the key of the step
-    arrivals: list[Arrival]
+    arrivals: list[StoredItem]
     owners: frozenset[Ownership] = frozenset()  # those that still count
 
 
@@ -134,7 +134,7 @@ class EngineSteps:
             raise LostRun(ownership.run)
         return queued.outcome
 
-    def announce(self, arrivals: Iterable[Arrival]) -> None:
+    def announce(self, arrivals: Iterable[StoredItem]) -> None:
         """Tell the owners of runs, or those who may claim them, of items that were committed."""
         elsewhere = [arrival for arrival in arrivals if not self._host.item_arrived(*arrival)]
         if elsewhere:
@@ -248,7 +248,7 @@ def return_permits(run: str, values: Values, now: float) -> Transaction[None]:
 
 def _send_permits(
     grants: list[permits.Grant], values: Values, now: float
-) -> Transaction[list[Arrival]]:
+) -> Transaction[list[StoredItem]]:
     items = [
         NewItem(run, "signal", permit_signal(name, ticket), permit_body(values, usable_at))
         for run, name, ticket, usable_at in grants

@@ -78,7 +78,7 @@ class NewItem(NamedTuple):
     body: str = ""
 
 
-class Arrival(NamedTuple):
+class StoredItem(NamedTuple):
     """The number of a new item of a run, of which its owner should learn after the commit."""
 
     run: str
@@ -91,7 +91,7 @@ def send(run: str, kind: InboxKind, key: str, body: str, now: float) -> Transact
     return arrivals[0].number if arrivals else None
 
 
-def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[Arrival]]:
+def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[StoredItem]]:
     """Send items to those of their runs that are unfinished.
 
     The runs are locked in the order of their ids, so two senders do not wait for each other.
@@ -101,7 +101,7 @@ def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[Arrival]]
     for item in sorted(items, key=lambda item: item.run):
         by_run.setdefault(item.run, deque()).append(item)
         counts.append((item.run, now, is_reserved(item.key)))
-    arrivals = [Arrival(*row) for row in (yield from execute_many(_COUNT_ITEM, counts))]
+    arrivals = [StoredItem(*row) for row in (yield from execute_many(_COUNT_ITEM, counts))]
     rows: list[tuple[object, ...]] = []
     for run, number in arrivals:
         item = by_run[run].popleft()
@@ -119,7 +119,7 @@ def lock_run(run: str) -> Transaction[str]:
     return state
 
 
-class Delivery(NamedTuple):
+class DeliveryOutcome(NamedTuple):
     """What has come of `deliver`.
 
     Attributes:
@@ -133,20 +133,20 @@ class Delivery(NamedTuple):
 
 def deliver(
     run: str, kind: InboxKind, name: str, body: str, key: str | None, now: float
-) -> Transaction[Delivery]:
+) -> Transaction[DeliveryOutcome]:
     """Send a user's item. With a *key* it counts once, also if it comes again after the end."""
     if key is not None:
         yield from lock_run(run)
         sql = "SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2"
         if (yield from execute(sql, run, as_key(key))):
-            return Delivery(is_stored=True)
+            return DeliveryOutcome(is_stored=True)
     number = yield from send(run, kind, name, body, now)
     if number is None:
         yield from lock_run(run)  # which raises for an unknown run
-        return Delivery(is_stored=False)
+        return DeliveryOutcome(is_stored=False)
     if key is not None:
         yield from execute("INSERT INTO effactor_signal_keys VALUES ($1, $2)", run, as_key(key))
-    return Delivery(is_stored=True, number=number)
+    return DeliveryOutcome(is_stored=True, number=number)
 
 
 def read_items(run: str, after: int = 0) -> Transaction[list[InboxItem]]:

@@ -123,7 +123,7 @@ class StoredLimits:
         return taken(self._values, key, usable_at)
 
     async def _announce(self, grants: Sequence[permits.Grant]) -> None:
-        """Signal grants. What fails is left to `repair`."""
+        """Signal grants. What fails is left to the next repair."""
         for grant in grants:
             try:
                 await self._signal(grant)

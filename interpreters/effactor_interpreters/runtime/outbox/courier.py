@@ -33,6 +33,7 @@ from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.outbox import ChannelLease, ChannelProgress
+from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
@@ -161,10 +162,21 @@ class Courier:
 
     def look_soon(self) -> None:
         """Look for channels to claim, without waiting for the next poll."""
+        if self._is_empty_in_simulation():
+            self._is_first_on_file = False
+            self._lacks_receivers = False
+            return
         self._must_look = True
         if not self._is_looking and not self._system.closing:
             self._is_looking = True
             self._spawn(self._look_while_asked())
+
+    def _is_empty_in_simulation(self) -> bool:
+        """Look without a task, whose events would be in each search and in each report."""
+        if self._is_polled or not isinstance(self._database, SqliteDatabase):
+            return False
+        all_channels = partial(outbox.first_expiries, [])
+        return not self._database.apply(partial(run_transaction, all_channels))
 
     async def _look_while_asked(self) -> None:
         pause = _INTERVAL

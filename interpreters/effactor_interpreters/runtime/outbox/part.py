@@ -1,4 +1,4 @@
-"""`Outbox`: the part that gives each store of a system its `Courier`."""
+"""`Couriers`: the part that gives each store of a system its `Courier`."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.store import Store
 
 
-def outbox_of(system: System) -> Outbox:
+def outbox_of(system: System) -> Couriers:
     """Return the outbox of a system."""
-    return system.parts.get(Outbox)
+    return system.parts.get(Couriers)
 
 
 @final
-class Outbox(Part):
+class Couriers(Part):
     """A courier begins when its system or a `Durable` is entered, or with a persistent actor."""
 
     def __init__(self, system: System) -> None:

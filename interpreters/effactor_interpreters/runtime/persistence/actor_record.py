@@ -51,7 +51,7 @@ class Deliverer(Protocol):
 
 
 class Outboxes(Protocol):
-    """The outboxes of a system. See `Outbox`."""
+    """The outboxes of a system. See `Couriers`."""
 
     def courier_of(self, store: Store) -> Deliverer:
         """Return what delivers the outbox of a store."""

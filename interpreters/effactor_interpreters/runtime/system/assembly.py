@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor_interpreters.runtime.actors.activation import Activations
 from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
-from effactor_interpreters.runtime.outbox.part import Outbox
+from effactor_interpreters.runtime.outbox.part import Couriers
 from effactor_interpreters.runtime.persistence.encoding import Encoding
 from effactor_interpreters.runtime.persistence.persistent_actors import PersistentActors
 from effactor_interpreters.runtime.persistence.stores import Stores
@@ -66,7 +66,7 @@ def attach_standard_parts(
     parts = system.parts
     parts.attach(Encoding(codec, renames))
     parts.attach(Stores(system.world, store))
-    outbox = Outbox(system)
+    outbox = Couriers(system)
     parts.attach(PersistentActors(outbox))
     topics = parts.attach(Topics(system, broker))
     parts.attach(Dispatchers(dispatchers))
