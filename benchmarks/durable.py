@@ -269,7 +269,22 @@ async def _messages(effort: Effort, path: Path) -> list[Row]:
             )
             detail = f"{processor.seconds(OURS) * MILLI:.2g} ms of CPU an ask"
             made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "asks/s", detail))
+        made.append(await _waiting_askers(effort, await system.spawn(Card, "busy")))
     return made
+
+
+async def _waiting_askers(effort: Effort, card: ActorRef[Charge]) -> Row:
+    """Compare askers whose messages share a commit with one whose messages each have their own."""
+    askers = 100
+    each = effort.times(10)
+    ways = {
+        "one": partial(_charge, [card], askers * each),
+        "many": partial(_charge, [card] * askers, each),
+    }
+    clock, _processor = await timed(effort.repetitions, askers * each, ways)
+    what = f"one persistent actor with {askers} askers, against one asker"
+    detail = f"{1 / clock.seconds('many'):,.0f} asks/s"
+    return Row(TOPIC, what, clock.ratio("one", "many"), "x", detail, 5)
 
 
 async def _charge(cards: list[ActorRef[Charge]], times: int) -> None:

@@ -262,8 +262,7 @@ async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
         await use(10)
         await connection.execute("ANALYZE")
         await use(20)  # Postgres keeps a plan from the sixth use of a statement on
-        while await connection.fetchval("SELECT owner FROM effactor_runs WHERE id = 'original'"):
-            await asyncio.sleep(0.1)
+        await _until_evicted(connection, "original")
         cost_when_small = await server.cost(use(20))
         await connection.execute(_COPY_WAITING_RUN.format(copies=runs))
 
@@ -276,6 +275,14 @@ async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
             made.append(Row(TOPIC, what, growth, "x as long", "with its status and a page of runs"))
     await connection.close()
     return made
+
+
+async def _until_evicted(connection: Any, run: str) -> None:
+    for _ in range(300):
+        if await connection.fetchval("SELECT owner FROM effactor_runs WHERE id = $1", run) is None:
+            return
+        await asyncio.sleep(0.1)
+    raise AssertionError(f"the run {run} only waits, but is still in memory")
 
 
 async def _in_new_replica(server: Server, runs: int) -> list[Row]:
