@@ -23,11 +23,10 @@ class PoolOfOne:
         self.idle: asyncio.LifoQueue[object] = asyncio.LifoQueue()
         self.idle.put_nowait(object())
 
-    async def acquire(self, *, timeout: float) -> object:
-        async with asyncio.timeout(timeout):
-            return await self.idle.get()
+    async def acquire(self) -> object:
+        return await self.idle.get()
 
-    async def release(self, connection: object) -> None:
+    async def release(self, connection: object, *, timeout: float) -> None:
         self.idle.put_nowait(connection)
 
 

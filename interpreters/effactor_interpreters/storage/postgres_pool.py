@@ -18,7 +18,7 @@ import asyncio
 import math
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
 
     from effactor_interpreters.storage.transactions import Row
+
+_CLOSE_TIMEOUT: Final = 10.0  # seconds to close a connection that has expired
 
 
 class AsyncpgConnection(Protocol):
@@ -60,8 +62,8 @@ class AsyncpgConnection(Protocol):
 
 
 class _AsyncpgPool(Protocol):
-    async def acquire(self, *, timeout: float) -> AsyncpgConnection: ...
-    async def release(self, connection: AsyncpgConnection, /) -> None: ...
+    async def acquire(self) -> AsyncpgConnection: ...
+    async def release(self, connection: AsyncpgConnection, /, *, timeout: float) -> None: ...
     async def expire_connections(self) -> None: ...
     def terminate(self) -> None: ...
 
@@ -156,7 +158,7 @@ class ConnectionPool:
         self._line.last_answer = asyncio.get_running_loop().time()
         try:
             if self._pool is not None:
-                await self._pool.release(connection)
+                await self._pool.release(connection, timeout=_CLOSE_TIMEOUT)
         finally:
             self._line.leave()
             self._borrower_left()
@@ -209,7 +211,8 @@ async def _acquire_in_turn(
 ) -> AsyncpgConnection:
     seconds_left = await line.enter(timeout)
     try:
-        return await pool.acquire(timeout=seconds_left)
+        async with asyncio.timeout(seconds_left):  # asyncpg's own timeout costs a task
+            return await pool.acquire()
     except BaseException:
         line.leave()
         raise

@@ -222,10 +222,9 @@ def end(
     """Store the last events, and the end with this *number*; return all unread signals' names."""
     inbox_count = yield from _lock_as_owner(update)
     run = update.ownership.run
-    yield from write_events(run, update.events)
     yield from _delete_items(run, update.inbox_fed)
     ended = RunEnd(run, ending, number, unread_signals, update.progress, inbox_count > 0)
-    return (yield from finish(ended, now))
+    return (yield from finish(ended, now, update.events))
 
 
 class RunEnd(NamedTuple):
@@ -248,7 +247,9 @@ class RunEnd(NamedTuple):
     may_have_inbox: bool
 
 
-def finish(ended: RunEnd, now: float) -> Transaction[list[str]]:
+def finish(
+    ended: RunEnd, now: float, unstored: Sequence[JournalEvent] = ()
+) -> Transaction[list[str]]:
     """End a run, by its owner or by force; return the names of all signals that it has not read."""
     run = ended.run
     events: list[JournalEvent] = []
@@ -262,7 +263,7 @@ def finish(ended: RunEnd, now: float) -> Transaction[list[str]]:
         yield from _delete_items(run, [item.number for item in items])
     unread_signals = ended.unread_signals + [event.key for event in events]
     events.append(ended.ending.as_event(ended.number + len(events), now))
-    yield from write_events(run, events, encode_waits([], unread_signals))
+    yield from write_events(run, [*unstored, *events], encode_waits([], unread_signals))
     reason = as_text(ended.ending.reason)
     yield from execute(_END_RUN, run, ended.ending.state, now, reason, ended.progress)
     return unread_signals
