@@ -77,13 +77,14 @@ def write_stock(stock: int) -> None:
 @program
 def take_one() -> Do[None]:
     stock = yield from free_call(read_stock)
+    yield from free_sleep(0.02)  # so that the search does not depend on a lucky seed
     yield from free_call(write_stock, stock - 1)
 
 
 @program
 def sell(who: str) -> Do[None]:
     while not (yield from free_call(lock, who)):
-        yield from free_sleep(0.005)
+        yield from free_sleep(0.01)
     yield from take_one()
     yield from free_call(unlock)
 
@@ -100,7 +101,7 @@ def test_a_race_that_needs_three_runs_and_a_crash_is_found_and_replayed() -> Non
             three, lambda: read_stock() == 7, programs=[sell], setup=outside.clear, **options
         )
 
-    assert sweep(crashes=0).ok
+    assert sweep(crashes=0, orders=3).ok
     failure = failure_of(sweep())
     story = "\n".join(failure.deviations)
     assert re.search(r"`call unlock\(\)` of the run '.' ran twice", story)
@@ -214,6 +215,96 @@ def test_one_program_crashes_in_its_child() -> None:
         has_a_child(), lambda: outside["attempts"] == 1, programs=[attempts], setup=outside.clear
     )
     assert "`call attempt()` of the run 'child' ran twice" in failure_of(verdict).deviations[1]
+
+
+def test_a_stuck_run_is_reported_instead_of_the_error_that_it_causes_in_the_client() -> None:
+    async def scenario(durable: Durable) -> None:
+        await durable.start(has_a_child(), id="parent")
+        await asyncio.sleep(1)
+        await durable.signal("child", "paid")
+
+    error = failure_of(crash_sweep(scenario, programs=[has_a_child])).error
+    assert "attempts is not among the programs" in str(error)
+
+
+# ---------------------------------------------------------------- what actors have sent
+
+
+class Account(Actor[int], persistent="account"):
+    """Passes each debit on to the account "bob", which takes a while to book it."""
+
+    balance = 0
+
+    def save_state(self) -> int:
+        return self.balance
+
+    def load_state(self, state: int) -> None:
+        self.balance = state
+
+    async def on_receive(self, message: int) -> int:
+        if message < 0:
+            await virtual(Account, "bob").tell(-message)
+        elif message > 0:
+            await asyncio.sleep(5)
+            outside["booked"] = True
+        self.balance += message
+        return self.balance
+
+
+@program
+def transfer() -> Do[None]:
+    yield from free_ask(virtual(Account, "ada"), -30)
+
+
+def is_booked() -> bool:
+    return "booked" in outside
+
+
+@pytest.mark.parametrize("is_client", [False, True])
+def test_the_check_waits_for_the_outbox(*, is_client: bool) -> None:
+    options: dict[str, Any] = {"orders": 1} if is_client else {"max_downtime": 0}
+    verdict = crash_sweep(
+        starts(a=transfer()) if is_client else transfer(),
+        is_booked,
+        programs=[transfer],
+        actors=[Account],
+        setup=outside.clear,
+        **options,
+    )
+    assert verdict.ok, str(verdict)
+
+
+def snapshot_during_a_transfer() -> str:
+    async def scenario() -> str:
+        async with (
+            ActorSystem() as system,
+            Durable(system, "bank.db", [transfer], actors=[Account]) as durable,
+        ):
+            await durable.run(transfer(), id="a")
+            return await durable.snapshot(["a"])
+
+    run = simulate(scenario)
+    assert run.value is not None, run.error
+    return run.value
+
+
+def test_a_snapshot_has_the_outbox() -> None:
+    verdict = crash_sweep(
+        starts(),
+        is_booked,
+        programs=[transfer],
+        actors=[Account],
+        journal=snapshot_during_a_transfer(),
+        setup=outside.clear,
+        orders=1,
+    )
+    assert verdict.ok, str(verdict)
+
+
+def test_an_entry_of_the_outbox_without_a_receiver_fails_the_sweep_and_is_named() -> None:
+    journal = snapshot_during_a_transfer().replace('"account', '"ledger').replace("Account", "Gone")
+    verdict = crash_sweep(starts(), programs=[transfer], journal=journal, max_steps=300)
+    assert "virtual actors ledger in actors=" in str(failure_of(verdict).error)
 
 
 # ---------------------------------------------------------------- a deployment
@@ -378,6 +469,7 @@ async def without_argument() -> None:
     [
         (starts(), {"programs": []}, "a client needs programs="),
         (starts(), {"signals": {"paid": 1}}, "signals is only for the sweep of one program"),
+        (starts(), {"cancel": False}, "cancel is only for the sweep of one program"),
         (starts(), {"orders": 0}, "orders must be an integer >= 1"),
         (starts(), {"crashes": -1}, "crashes must be"),
         (starts(), {"journal": "runs.json"}, "of a file, pass its content"),
@@ -391,3 +483,9 @@ async def without_argument() -> None:
 def test_bad_input_is_refused(subject: Any, options: dict[str, Any], text: str) -> None:
     with pytest.raises((TypeError, ValueError, BadToken), match=text):
         crash_sweep(subject, **{"programs": [attempts], **options})
+
+
+def test_a_client_that_was_called_is_refused() -> None:
+    called: Any = without_argument()
+    with pytest.raises(TypeError, match="pass without_argument itself"):
+        crash_sweep(called, programs=[attempts])

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
+from effactor.errors import RunStuck
 from effactor.programs._exits import Died
 from effactor_interpreters.durable.sql import snapshots
 from effactor_interpreters.testing.crash_sweep.execution import RESTART_SECONDS, Execution
@@ -114,7 +115,10 @@ class ClientExecution(Execution):
     async def _perform(self, release: Release) -> None:
         try:
             await self._client(self._latest.durable)
-        except Exception:
+        except Exception as error:
+            # A stuck run is the likelier cause: for example, it has not started its children.
+            for status in await self._latest.durable.runs("stuck", limit=1):
+                raise RunStuck(status.id, status.reason) from error
             self._has_client_failed = True
             raise
         self._exits = await self._exits_of_all_runs()

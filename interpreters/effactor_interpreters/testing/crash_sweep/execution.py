@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor_interpreters.durable.engine import Environment, RunStatus
     from effactor_interpreters.durable.interpreter import Durable
+    from effactor_interpreters.runtime.outbox.receivers import Need
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.testing.crash_sweep.history import TrialHistory
     from effactor_interpreters.testing.crash_sweep.points import PassedPoint, PointCounter
@@ -81,6 +82,7 @@ class Execution(ABC):
         self._context = copy_context()
         self._running: RunningProcess | None = None
         self._unfinished: list[RunStatus] = []  # when nothing was left to do, or no step
+        self._undelivered: list[Need] = []  # while the trial waits for the outbox
 
     @property
     def has_skipped_awaits(self) -> bool:
@@ -211,17 +213,24 @@ class Execution(ABC):
         while True:
             await asyncio.sleep(pause)
             runs = [run for run in process.disk.run_ids() if run not in exits]
+            self._undelivered = process.disk.undelivered_needs()
+            if not runs and not self._undelivered:
+                return exits
             for run in runs:
                 exits[run] = environment.programs.values.loads_exit(await engine.result(run))
-            if not runs and not process.disk.has_undelivered_messages():
-                return exits
             pause = _SETTLING_SECONDS if runs else min(2 * pause, 1.0)
 
     def _explained(self, error: BaseException) -> BaseException:
-        """Replace the simulator's finding by the runs that are its cause, if there are any."""
+        """Replace the simulator's finding by the runs or the outbox that are its cause, if any."""
         is_waiting = isinstance(error, Deadlock) and not error.cycle
         if not is_waiting and not isinstance(error, Livelock):
             return error
+        if self._undelivered and not self._unfinished:
+            need = self._undelivered[0]
+            return AssertionError(
+                f"all runs have ended, but persistent actors still have something for {need.name}; "
+                f"{need.way_out()}, or let them stop sending"
+            )
         for status in self._unfinished:
             if status.state == "stuck":  # the others may wait for it
                 return RunStuck(status.id, status.reason)

@@ -25,6 +25,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
 from effactor_interpreters.simulation.sandbox.guard import Inside
@@ -262,9 +263,10 @@ class SweptDatabase(SimulatedDatabase):
         """List the steps of a run whose outcomes are stored."""
         return self._column("SELECT key FROM events WHERE run = ? AND kind = 'step'", run)
 
-    def has_undelivered_messages(self) -> bool:
-        """Tell whether the outbox of any persistent actor has something."""
-        return False
+    def undelivered_needs(self) -> list[Need]:
+        """List the receivers for which the outbox of any persistent actor has something."""
+        needs = self._column("SELECT DISTINCT needs FROM channels ORDER BY needs")
+        return [Need.of(each) for each in needs]
 
     def _column(self, sql: str, *values: object) -> list[str]:
         return self.apply(lambda db: [value for [value] in db.execute(sql, values)])

@@ -114,7 +114,7 @@ class ProgramExecution(Execution):
         if not self._is_stored():
             await durable.start(release.program, id=RUN)
         body = await engine.result(RUN)
-        if process.disk.run_ids() != [RUN] or process.disk.has_undelivered_messages():
+        if process.disk.run_ids() != [RUN] or process.disk.undelivered_needs():
             await self._exits_of_all_runs()  # or the check would see only a part of their effects
         self._waits = []
         self._outcome = environment.programs.values.loads_exit(body)

@@ -112,10 +112,11 @@ def crash_sweep(
     For several runs, pass a client, `async def scenario(durable)`, which starts, signals and
     cancels them, and begins again after each crash. Each step then waits for up to 10 virtual
     milliseconds, so that runs overtake each other. The process dies at each point of each of the
-    *orders*, and the downtimes are drawn.
+    *orders*. The first order has no downtimes, and the others draw theirs.
 
-    The check comes when all runs have ended, also those that runs and actors have started. A run
-    that never ends fails the sweep, so a client cancels its schedules.
+    The check comes when all runs have ended, also those that runs and actors have started, and when
+    all that persistent actors have sent is delivered. A run that never ends fails the sweep, so a
+    client cancels its schedules.
 
     The sweep also fails if the body of a program reads a clock, draws a random value, calls
     `hash()`, or begins steps that depend on the order of a set.
@@ -183,11 +184,16 @@ def crash_sweep(
     check_count(SWEEP, "max_steps", max_steps)
     max_downtime = to_seconds(max_downtime)
     waiting_time(SWEEP, max_downtime, "max_downtime")
+    if inspect.iscoroutine(program):
+        program.close()  # or Python would also warn that it was never awaited
+        name = program.__name__
+        raise TypeError(f"{SWEEP}: a client is a function, got a call of it; pass {name} itself")
     is_client = callable(program) and not is_program(program)
     if is_client:
         _check_client(program, programs)
         is_given = {"signals": bool(signals), "late_signals": not late_signals}
         _refuse(is_given, "one program", "let the client send its signals")
+        _refuse({"cancel": not cancel}, "one program", "only the client cancels its runs")
         release = Release(None, programs)
     else:
         options = {"orders": orders, "crashes": crashes, "journal": journal}
