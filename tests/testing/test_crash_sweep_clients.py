@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import time
 from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -143,6 +144,52 @@ def test_a_fault_that_needs_two_crashes_is_found_only_with_two() -> None:
     failure = failure_of(sweep(crashes=2, orders=30))
     assert failure.deviations[1].startswith("the next process died before it stored the result")
     assert not sweep(token=failure.token).ok
+
+
+def note_time() -> None:
+    outside["time"] = time.time()
+
+
+@program
+def notes_time() -> Do[None]:
+    yield from free_call(note_time)
+
+
+def seconds_until_the_step(**options: Any) -> list[float]:
+    """Sweep a run of one step, and return when each trial has last performed it."""
+    seconds: list[float] = []
+    verdict = crash_sweep(
+        starts(a=notes_time()),
+        lambda: seconds.append(outside["time"] - outside["beginning"]),
+        programs=[notes_time],
+        setup=lambda: outside.update(beginning=time.time()),
+        **options,
+    )
+    assert verdict.ok, str(verdict)
+    return seconds
+
+
+def test_each_order_delays_a_step_by_other_milliseconds() -> None:
+    seconds = seconds_until_the_step(orders=4, crashes=0)
+    assert len(set(seconds)) == 4
+    assert max(seconds) <= 0.01
+
+
+def test_later_orders_have_downtimes_up_to_max_downtime() -> None:
+    assert max(seconds_until_the_step(orders=1)) < 1
+    assert round(max(seconds_until_the_step(orders=4, max_downtime=50))) == 50
+
+
+@program
+def divides() -> Do[float]:
+    return 1 / ((yield from free_call(read_stock)) * 0)
+
+
+def test_without_a_check_a_defect_of_any_run_fails_the_sweep() -> None:
+    verdict = crash_sweep(starts(a=attempts(), b=divides()), programs=[attempts, divides])
+    error = failure_of(verdict).error
+    assert isinstance(error, ZeroDivisionError)
+    assert "It has ended the run 'b'." in error.__notes__
 
 
 # ---------------------------------------------------------------- runs that never end
@@ -450,6 +497,13 @@ def test_the_futures_of_a_snapshot_have_its_children_permits_signals_and_actors(
 
 def test_the_futures_of_runs_from_postgres_are_swept(postgres_url: str) -> None:
     assert_futures_are_swept(asyncio.run(production(postgres_url)))
+
+
+def test_the_clock_begins_at_the_time_of_the_snapshot() -> None:
+    in_2030 = 1_900_000_000
+    journal = snapshots.JournalSnapshot(in_2030, {}).dumps()
+    seconds_until_the_step(journal=journal, orders=1, crashes=0)
+    assert round(outside["time"]) == in_2030
 
 
 def test_a_snapshot_knows_each_table() -> None:

@@ -50,7 +50,6 @@ _DISOWN: Final = """
     UPDATE effactor_runs SET owner = NULL, wake = 0, refused_by = '', crashes = 0, strikes = 0
     WHERE state IN ('running', 'stuck')
 """
-_RELEASE_CHANNELS: Final = "UPDATE effactor_channels SET holder = '', expires = 0, crashes = 0"
 _ABSENT_HOLDERS: Final = """
     SELECT run FROM effactor_tickets WHERE run NOT IN (SELECT id FROM effactor_runs)
     GROUP BY run ORDER BY max(n) DESC
@@ -136,12 +135,11 @@ def _with_descendants(runs: list[str]) -> Transaction[list[str]]:
 
 
 def load(snapshot: JournalSnapshot, values: Values) -> Transaction[None]:
-    """Fill an empty database. Its unfinished runs and its outbox can be claimed at once."""
+    """Fill an empty database. Its unfinished runs can be claimed at once."""
     for table, rows in snapshot.tables.items():
         for row in rows:
             parameters = ", ".join(f"${number + 1}" for number in range(len(row)))
             yield from execute(f"INSERT INTO {table} VALUES ({parameters})", *row)  # noqa: S608 - `loads` has checked the name
     yield from execute(_DISOWN)
-    yield from execute(_RELEASE_CHANNELS)
     for [run] in (yield from execute(_ABSENT_HOLDERS)):
         yield from return_permits(run, values, snapshot.taken)
