@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import date
-from uuid import uuid4
 
 import httpx
 import pytest
@@ -116,9 +115,18 @@ class DirectGateway(Gateway):
         return await self.fake.outcome(charge.key)
 
 
-def sweep(*customers: Customer) -> Verdict:
+class ForgetfulGateway(DirectGateway):
+    """Takes a repeated charge for a new one."""
+
+    @override
+    async def charge(self, charge: Charge) -> None:
+        self.fake.outcomes.pop(charge.key, None)
+        await super().charge(charge)
+
+
+def sweep(gateway: DirectGateway) -> Verdict:
     """Crash at each point from the start of a day to its last retry."""
-    gateway = DirectGateway(*customers)
+    customers = gateway.customers
     day = date(2000, 1, 1)
 
     async def send_webhooks(durable: Durable) -> None:
@@ -148,14 +156,15 @@ def sweep(*customers: Customer) -> Verdict:
 
 @pytest.mark.slow
 def test_each_customer_pays_once_wherever_the_process_dies() -> None:
-    verdict = sweep(Customer("ada", 1, webhooks=2), Customer("bob", 1, declines=1, webhooks=0))
+    ada = Customer("ada", renews_on=1, webhooks=2)
+    bob = Customer("bob", renews_on=1, declines=1, webhooks=0)
+    verdict = sweep(DirectGateway(ada, bob))
     print(verdict)
     assert verdict.ok, str(verdict)
 
 
 @pytest.mark.slow
-def test_the_sweep_finds_a_charge_without_a_stable_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Charge, "key", property(lambda _charge: uuid4().hex))
-    verdict = sweep(Customer("ada", 1))
+def test_the_sweep_finds_a_gateway_that_forgets_its_keys() -> None:
+    verdict = sweep(ForgetfulGateway(Customer("ada", renews_on=1)))
     print(verdict)
     assert "ran twice" in str(verdict)

@@ -89,7 +89,7 @@ class ClientExecution(Execution):
         return PointCounter(self, planned, lists=not self.trial.crashes)
 
     def _draw_delay(self) -> float:
-        return _LONGEST_DELAY * self._delays.random()
+        return round(_LONGEST_DELAY * self._delays.random(), 4)  # so that a trace has short times
 
     @override
     def _prepare(self, release: Release) -> None:
