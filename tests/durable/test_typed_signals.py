@@ -123,6 +123,12 @@ def test_the_reason_does_not_quote_the_input_of_a_model() -> None:
     assert "hunter2" not in str(raised.value)
 
 
+def test_a_type_in_quotes_is_shown_with_them() -> None:
+    declared: Any = "str"
+    with pytest.raises(TypeError, match="got 'str'"):
+        free_signal("go", declared)
+
+
 @pytest.mark.parametrize("declared", [socket.socket, list[Connected], "Verdict", 5, Verdict.PAID])
 def test_a_type_that_json_cannot_become_is_refused_at_the_call(declared: Any) -> None:
     with pytest.raises(TypeError, match="free_signal: type must consist of"):

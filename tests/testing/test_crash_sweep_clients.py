@@ -252,7 +252,11 @@ def has_a_child() -> Do[None]:
 
 def test_one_program_is_checked_after_its_children_and_the_runs_that_it_has_started() -> None:
     verdict = crash_sweep(
-        sells_twice(), lambda: read_stock() == 8, programs=[sell_within_limit], setup=outside.clear
+        sells_twice(),
+        lambda: read_stock() == 8,
+        programs=[sell_within_limit],
+        setup=outside.clear,
+        max_downtime=0,
     )
     assert verdict.ok, str(verdict)
 

@@ -25,7 +25,7 @@ class SignalType:
 
     def __init__(self, annotation: Any) -> None:
         """Raise `TypeError` if JSON cannot be converted to this type."""
-        self._name = named(annotation)
+        self._name = repr(annotation) if isinstance(annotation, str) else named(annotation)
         refusal = (
             "free_signal: type must consist of builtin types, standard values such as datetime, "
             f"enums, literals and classes with fields, got {self._name}"
