@@ -27,6 +27,7 @@ _COMMANDS: Final = {
     "replay": _Subcommand("_simulate", "Replay a failure from its token."),
     "dry-run": _Subcommand("_dry_run", "Show what a program would do, without running it."),
     "runs": _Subcommand("_runs", "Show, signal, cancel, check and prune durable runs."),
+    "outbox": _Subcommand("_outbox", "Show and retry what persistent actors have not delivered."),
     "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
     "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
     "topics": _Subcommand("_topics", "Show the state of topics on a Redis server."),

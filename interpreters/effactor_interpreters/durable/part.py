@@ -6,7 +6,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, final
+from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
@@ -19,7 +19,6 @@ from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.storage.store import Store
 
 if TYPE_CHECKING:
-    from effactor.programs._program import Program
     from effactor_interpreters.durable.engine import Engine
     from effactor_interpreters.durable.performer import Performer
 
@@ -36,16 +35,6 @@ class OpenDurable:
     store: Store | None
     grace_period: float
     programs: Programs
-
-    def has_program(self, name: str) -> bool:
-        """Tell whether one of its programs has this name."""
-        return name in self.programs
-
-    def encode_start(
-        self, call: Program[Any, Any, Any], seed: str, trace: dict[str, str]
-    ) -> list[str]:
-        """Encode a call for `start`; raise `ValueError` if it is not of one of its programs."""
-        return list(self.programs.call_of("free_start", call, seed, trace))
 
     async def start(self, run: str, encoded: list[str]) -> None:
         """Start a run unless its id has one, and return when it is stored."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
@@ -85,8 +85,9 @@ class Programs:
             if definition.body is not body:
                 raise ValueError(f"{where}: two programs have the name {name}; rename one")
 
-    def __contains__(self, name: str) -> bool:
-        return name in self._definitions
+    def names(self) -> Collection[str]:
+        """Return the names of the programs."""
+        return self._definitions.keys()
 
     def call_of(
         self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None

@@ -10,11 +10,12 @@ Invariants:
 * A holder always begins with the first entry that is left. So entries first arrive in their order,
   also if a lease has ended too early. The lease only keeps repetitions rare.
 * An entry that was set aside stays in its table, with the reason, and blocks no other.
+* A holder deletes only the entries that it has delivered, so none that `retry` has brought back.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, get_args
 
 from effactor_interpreters.storage.transactions import as_key, as_text, execute, execute_many
 
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
+EntryState: TypeAlias = Literal["waiting", "set_aside"]
+
 _ENTER_CHANNEL: Final = """
     INSERT INTO effactor_channels AS channel (sender, receiver, needs, holder, expires, length)
     VALUES ($1, $2, $3, $4, $5, $6)
@@ -30,22 +33,21 @@ _ENTER_CHANNEL: Final = """
     RETURNING length
 """
 _ADD_ENTRY: Final = """
-    INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, body)
-    VALUES ($1, $2, $3, $4, $5, $6, $7)
+    INSERT INTO effactor_outbox (sender, receiver, version, n, id, at, needs, body)
+    VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
 """
 _LOCK_CHANNEL: Final = """
     SELECT holder FROM effactor_channels WHERE sender = $1 AND receiver = $2 {FOR_UPDATE}
 """
 _NEXT_ENTRIES: Final = """
-    SELECT version, n, id, body FROM effactor_outbox
-    WHERE sender = $1 AND receiver = $2 AND failure IS NULL ORDER BY version, n LIMIT $3
+    SELECT version, n, id, body, attempts FROM effactor_outbox
+    WHERE sender = $1 AND receiver = $2 AND state = 'waiting' ORDER BY version, n LIMIT $3
 """
-_DELETE_ENTRIES: Final = """
-    DELETE FROM effactor_outbox
-    WHERE sender = $1 AND receiver = $2 AND (version, n) <= ($3, $4) AND failure IS NULL
+_DELETE_ENTRY: Final = """
+    DELETE FROM effactor_outbox WHERE sender = $1 AND receiver = $2 AND version = $3 AND n = $4
 """
-_SET_ASIDE: Final = """
-    UPDATE effactor_outbox SET failure = $5
+_UPDATE_ENTRY: Final = """
+    UPDATE effactor_outbox SET state = $5, attempts = $6, error = $7
     WHERE sender = $1 AND receiver = $2 AND version = $3 AND n = $4
 """
 _FORGET_CRASHES: Final = """
@@ -73,6 +75,19 @@ _CLAIM: Final = """
         ORDER BY expires, sender, receiver LIMIT $6 {SKIP_LOCKED}
     )
     RETURNING sender, receiver, crashes
+"""
+_COUNT_ENTRIES: Final = "SELECT state, count(*) FROM effactor_outbox GROUP BY state"
+_LIST_ENTRIES: Final = """
+    SELECT id, state, at, sender, receiver, attempts, error, body FROM effactor_outbox
+    ORDER BY state, at, sender, version, n LIMIT $1
+"""
+_SET_ASIDE_ENTRIES: Final = """
+    SELECT sender, receiver, version, n, needs FROM effactor_outbox
+    WHERE state = 'set_aside' AND ($1 OR id {IN $2}) ORDER BY sender, receiver, version, n
+"""
+_ENTRIES_WITH_IDS: Final = """
+    SELECT sender, receiver, version, n FROM effactor_outbox WHERE id {IN $1}
+    ORDER BY sender, receiver, version, n
 """
 
 
@@ -111,6 +126,7 @@ class OutboxEntry(NamedTuple):
     n: int
     id: str
     body: str
+    attempts: int = 0
 
 
 class HeldChannel(NamedTuple):
@@ -130,16 +146,44 @@ class HeldChannel(NamedTuple):
     entries: Sequence[OutboxEntry] = ()
 
 
-class ChannelProgress(NamedTuple):
-    """What a holder has done since it has last read a channel.
+class FailedAttempt(NamedTuple):
+    """An attempt to deliver an entry.
 
     Attributes:
-        last: The last entry that it is done with; None if there is none.
-        failure: Why that entry is set aside; None if it was delivered, as those before it were.
+        attempts: How many have failed because of the entry itself, with this one.
+        error: Why, for the operator.
+        is_last: Whether the entry is set aside.
     """
 
-    last: OutboxEntry | None = None
-    failure: str | None = None
+    entry: OutboxEntry
+    attempts: int
+    error: str
+    is_last: bool
+
+
+class ChannelProgress(NamedTuple):
+    """What a holder has done since it has last read a channel."""
+
+    delivered: Sequence[OutboxEntry] = ()
+    failed: FailedAttempt | None = None
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether no attempt has ended."""
+        return not self.delivered and self.failed is None
+
+
+class ListedEntry(NamedTuple):
+    """An entry as an operator sees it. schema.sql explains the columns."""
+
+    id: str
+    state: EntryState
+    at: float
+    sender: str
+    receiver: str
+    attempts: int
+    error: str
+    body: str
 
 
 def add(
@@ -154,7 +198,7 @@ def add(
         entry = OutboxEntry(version, n, as_key(new.id), new.body)
         by_receiver.setdefault(receiver, []).append(entry)
         needs[receiver] = new.needs
-        rows.append((sender, receiver, version, n, entry.id, now, entry.body))
+        rows.append((sender, receiver, version, n, entry.id, now, new.needs, entry.body))
     opened: list[HeldChannel] = []
     for receiver, added in by_receiver.items():
         [[length]] = yield from execute(
@@ -188,17 +232,22 @@ def release(channel: HeldChannel, progress: ChannelProgress, now: float) -> Tran
 
 
 def _record(channel: HeldChannel, progress: ChannelProgress) -> Transaction[bool]:
-    """Delete what was delivered, and return whether the channel still has this holder."""
+    """Store what was done, and return whether the channel still has this holder."""
     key = (channel.sender, channel.receiver)
     holders = yield from execute(_LOCK_CHANNEL, *key)
-    last = progress.last
-    if last is not None:
-        if progress.failure is not None:
-            yield from execute(_SET_ASIDE, *key, last.version, last.n, as_text(progress.failure))
-        yield from execute(_DELETE_ENTRIES, *key, last.version, last.n)
-        if channel.crashes:
-            yield from execute(_FORGET_CRASHES, *key)
-    return bool(holders) and holders[0][0] == channel.holder
+    delivered = [(*key, entry.version, entry.n) for entry in progress.delivered]
+    yield from execute_many(_DELETE_ENTRY, delivered)
+    if not holders or holders[0][0] != channel.holder:
+        return False
+    failed = progress.failed
+    if failed is not None:
+        state: EntryState = "set_aside" if failed.is_last else "waiting"
+        position = (failed.entry.version, failed.entry.n)
+        error = as_text(failed.error)
+        yield from execute(_UPDATE_ENTRY, *key, *position, state, failed.attempts, error)
+    if channel.crashes and not progress.is_empty:
+        yield from execute(_FORGET_CRASHES, *key)
+    return True
 
 
 def renew(holders: list[str], expires: float) -> Transaction[None]:
@@ -222,3 +271,40 @@ def claim(
         for sender, receiver, crashes in rows
     ]
     return sorted(channels)
+
+
+# ---------------------------------------------------------------- for operators
+
+
+def count_entries() -> Transaction[dict[str, int]]:
+    """Count the entries in each state."""
+    rows = yield from execute(_COUNT_ENTRIES)
+    return dict.fromkeys(get_args(EntryState), 0) | {row[0]: row[1] for row in rows}
+
+
+def list_entries(limit: int) -> Transaction[list[ListedEntry]]:
+    """List the entries that are set aside, and then those that wait; the oldest first."""
+    rows = yield from execute(_LIST_ENTRIES, limit)
+    return [ListedEntry(*row) for row in rows]
+
+
+def retry(ids: Sequence[str], now: float) -> Transaction[int]:
+    """Let entries that are set aside wait again; return how many. No *ids* stands for all."""
+    rows = yield from execute(_SET_ASIDE_ENTRIES, not ids, [as_key(each) for each in ids])
+    for sender, receiver, version, n, needs in rows:
+        no_lease = ChannelLease("", now)
+        yield from execute(_ENTER_CHANNEL, sender, receiver, needs, *no_lease, 1)
+        yield from execute(_UPDATE_ENTRY, sender, receiver, version, n, "waiting", 0, "")
+    return len(rows)
+
+
+def discard(ids: Sequence[str]) -> Transaction[int]:
+    """Delete the entries with these ids, and return how many."""
+    rows = yield from execute(_ENTRIES_WITH_IDS, [as_key(each) for each in ids])
+    for sender, receiver, version, n in rows:
+        holders = yield from execute(_LOCK_CHANNEL, sender, receiver)
+        yield from execute(_DELETE_ENTRY, sender, receiver, version, n)
+        if holders and not (yield from execute(_NEXT_ENTRIES, sender, receiver, 1)):
+            # No process may have its receiver, and then none would find the channel empty.
+            yield from execute(_DELETE_CHANNEL, sender, receiver)
+    return len(rows)

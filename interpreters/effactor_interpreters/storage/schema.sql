@@ -153,8 +153,11 @@ CREATE TABLE IF NOT EXISTS effactor_outbox (
     n bigint,  -- its position in that commit
     id text {BYTEWISE},
     at float8,
+    needs text,  -- as in its channel, which it outlives if it is set aside
     body text,
-    failure text,  -- why it was set aside; NULL while it is to be delivered
+    attempts bigint DEFAULT 0,  -- how often its delivery has failed because of the entry itself
+    error text DEFAULT '',  -- of the last attempt
+    state text DEFAULT 'waiting',  -- or 'set_aside'
     PRIMARY KEY (sender, receiver, version, n)
 );
 CREATE INDEX IF NOT EXISTS effactor_outbox_by_id ON effactor_outbox (id);

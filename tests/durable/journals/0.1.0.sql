@@ -218,8 +218,11 @@ CREATE TABLE outbox (
     n bigint,
     id text ,
     at float8,
+    needs text,
     body text,
-    failure text,
+    attempts bigint DEFAULT 0,
+    error text DEFAULT '',
+    state text DEFAULT 'waiting',
     PRIMARY KEY (sender, receiver, version, n)
 );
 CREATE TABLE replicas (

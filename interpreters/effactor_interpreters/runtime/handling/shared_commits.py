@@ -94,7 +94,8 @@ def _handle_while_first(
         if queue is None or queue.first_items(1) != [envelope]:
             return
         queue.popleft()
-        if envelope.reply is not None:
+        # A message that comes back from the stash has its `HeldReply` already.
+        if envelope.reply is not None and type(envelope.reply) is not HeldReply:
             envelope.reply = HeldReply(envelope.reply)
         yield from batch(cell, deque((envelope,)))
         if shared.has_failed or cell.actor is not actor or cell.system.clock() >= deadline:

@@ -4,7 +4,8 @@ It is stored in the handler's commit, and delivered afterwards, at least once.
 
 * `holding` collects it while the handler runs, and decides what can be stored.
 * `receivers` encodes and sends each kind of entry, and knows which receivers this process has.
-* `courier` delivers the entries of one store, also those of a process that has died.
+* `courier` holds the channels of one store, and claims those of a process that has died.
+* `channel_delivery` sends the entries of one channel, retries them, and sets them aside.
 * `part` connects them to a system.
 
 Does not belong here: the tables and their protocol (they are in storage/outbox.py).

@@ -7,11 +7,12 @@ memory right after it:
   to another system.
 * With a warning, a message that cannot be encoded, for a topic or for a spawned actor that is not
   persistent. For any other receiver that is an error of the handler.
-* With a warning, a start while no `Durable` is open.
+* With a warning, a start in a system that has no `Durable`.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, final
 
@@ -33,13 +34,14 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.outbox.courier import Courier
+    from effactor_interpreters.runtime.outbox.receivers import Need
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.outbox import NewEntry
 
 
 @final
 class HeldSends:
-    """It is a `CollectedSends`."""
+    """Sorts what a handler sends into entries and the rest. It is a `CollectedSends`."""
 
     def __init__(self, sender: Cell, courier: Courier) -> None:
         self.sender: Cell = sender
@@ -62,7 +64,7 @@ class HeldSends:
         if need is None:
             return False
         try:
-            entry = self._receivers.tell_entry(need, receiver.ref.path, message, options)
+            entry = self._tell_entry(need, receiver, message, options or SendOptions())
         except Unencodable as error:
             if need.kind == "virtual" or receiver.actor.__effactor_persistent__:
                 raise
@@ -70,6 +72,13 @@ class HeldSends:
             return False
         self.entries.append(entry)
         return True
+
+    def _tell_entry(
+        self, need: Need, receiver: Cell, message: object, options: SendOptions
+    ) -> NewEntry:
+        if options.correlation_id is None and self._cause is not None:
+            options = replace(options, correlation_id=self._cause.correlation_id)
+        return self._receivers.tell_entry(need, receiver.ref.path, message, options)
 
     def _tell_now(self, receiver: Cell, message: object, options: SendOptions | None) -> None:
         try:
@@ -103,9 +112,8 @@ class HeldSends:
             for cell in (each for each in subscribers if isinstance(each, Cell)):
                 need = self._receivers.need_of(cell)
                 if need is not None:
-                    path = cell.ref.path
-                    self.entries.append(self._receivers.tell_entry(need, path, message, options))
-                    skipped.append(path)
+                    self.entries.append(self._tell_entry(need, cell, message, options))
+                    skipped.append(cell.ref.path)
         entry = self._receivers.publish_entry(self.sender, topic, message, key, skipped)
         self.entries.append(entry)
 
@@ -124,13 +132,14 @@ class HeldSends:
             self._courier.await_in_background(stored, report)
 
     def start(self, run: str, call: Program[Any, Any, Any], as_task: Callable[[], None]) -> None:
-        """Hold the start of a run. *as_task* starts it where no `Durable` is open."""
-        if self._receivers.starters:
-            self.entries.append(self._receivers.start_entry(run, call))
+        """Hold the start of a run. *as_task* starts it in a system without a `Durable`."""
+        entry = self._receivers.start_entry(run, call)
+        if entry is not None:
+            self.entries.append(entry)
             return
         self._courier.warn_once(
             f"{type(self.sender.actor).__name__} starts {name_of(call)}",
-            "no Durable is open, so the run is a task, which is lost with the process",
+            "its system has no Durable, so the run is a task, which is lost with the process",
         )
         self._from_memory.append(as_task)
 
@@ -147,6 +156,15 @@ class HeldSends:
         with acting(self.sender), because_of(self.sender, self._cause):
             for send in self._from_memory:
                 send()
+        self.discard()
+
+    def discard_for_stash(self) -> None:
+        """Forget everything with a warning, because the handler has stashed its message."""
+        if self.entries or self._from_memory:
+            self._courier.warn_once(
+                f"{type(self.sender.actor).__name__} sends something, and then stashes its message",
+                "nothing is sent, as nothing is stored; ask, or send it from another handler",
+            )
         self.discard()
 
     def discard(self) -> None:

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, final
+from collections import Counter
+from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
 from effactor_interpreters.runtime.outbox.courier import Courier
 from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.persistence.stores import stores_of
-from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.parts import Part, Reading
+from effactor_interpreters.storage import outbox
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from effactor_interpreters.runtime.outbox.receivers import RunStarter
+    from effactor_interpreters.runtime.outbox.receivers import RunStarter, StartEncoder
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
+
+_ENTRIES: Final = "effactor.outbox.entries"
 
 
 def outbox_of(system: System) -> Couriers:
@@ -41,6 +45,13 @@ class Couriers(Part):
             self._couriers[store] = Courier(self._system, store, self._receivers)
         return self._couriers[store]
 
+    def add_programs(self, programs: StartEncoder) -> None:
+        """Learn that a `Durable` was created. From now on the starts of handlers are stored.
+
+        Handlers also run before it is open and after it was left, and must lose no start.
+        """
+        self._receivers.add_programs(programs)
+
     def add_starter(self, starter: RunStarter) -> None:
         """Learn that a `Durable` is open. Runs of its programs are started through it."""
         self._receivers.starters.append(starter)
@@ -62,7 +73,7 @@ class Couriers(Part):
     @override
     def configure(self, cell: Cell) -> None:
         for courier in self._couriers.values():
-            courier.actor_started()
+            courier.receiver_added()
 
     @override
     def closing(self) -> None:
@@ -74,6 +85,15 @@ class Couriers(Part):
         offered = [courier.drain() for courier in self._couriers.values()]
         waits = [wait for wait in offered if wait is not None]
         return asyncio.gather(*waits) if waits else None
+
+    @override
+    async def gauge(self, name: str) -> list[Reading]:
+        if name != _ENTRIES:
+            return []
+        counts = Counter[str]()
+        for store in list(self._couriers):
+            counts.update(await store.database.read(outbox.count_entries))
+        return [Reading(count, {"effactor.entry.state": state}) for state, count in counts.items()]
 
     @override
     async def finish(self) -> None:

@@ -12,6 +12,7 @@ import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
+from effactor._arguments import to_seconds
 from effactor._quoting import error_text, quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._message import is_declared
@@ -24,31 +25,43 @@ from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
+from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.part import topics_of
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.storage.outbox import NewEntry
 
 if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
     from effactor.programs._program import Program
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
 _REMEMBERED_TOPICS: Final = 10_000
-_STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "time_to_live", "cancellation")
+_STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
+
+
+class StartEncoder(Protocol):
+    """The programs of a `Durable`."""
+
+    def names(self) -> Collection[str]:
+        """Return the names of the programs."""
+        ...
+
+    def call_of(
+        self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
+    ) -> Sequence[str]:
+        """Encode a call, with its name first; raise `ValueError` if it is of another program."""
+        ...
 
 
 class RunStarter(Protocol):
     """An open `Durable`."""
 
-    def has_program(self, name: str) -> bool:
-        """Tell whether one of its programs has this name."""
-        ...
-
-    def encode_start(
-        self, call: Program[Any, Any, Any], seed: str, trace: dict[str, str]
-    ) -> list[str]:
-        """Encode a call for `start`; raise `ValueError` if it is not of one of its programs."""
+    @property
+    def programs(self) -> StartEncoder:
+        """Those whose runs it starts."""
         ...
 
     async def start(self, run: str, encoded: list[str]) -> None:
@@ -96,6 +109,8 @@ class Receivers:
     def __init__(self, system: System) -> None:
         self.starters: list[RunStarter] = []
         self._system = system
+        self._encoders: dict[str, StartEncoder] = {}  # by the names of programs
+        self._latest_encoder: StartEncoder | None = None  # it refuses the programs that none has
         self._topics: dict[str, Topic[Any]] = {}  # to which handlers have published, latest last
 
     # ------------------------------------------------------------ making entries
@@ -121,16 +136,16 @@ class Receivers:
             return Need("virtual", kind)  # another process must not make it without its factory
         return Need("virtual", kind, encoding_of(self._system).values.stored_name(cls) or "")
 
-    def tell_entry(
-        self, need: Need, path: str, message: object, options: SendOptions | None
-    ) -> NewEntry:
+    def tell_entry(self, need: Need, path: str, message: object, options: SendOptions) -> NewEntry:
         """Encode a message for an actor, or raise `Unencodable`."""
-        options = options or SendOptions()
         message_id = options.id or self._system.world.identity()
         options = replace(options, id=message_id)
         fields = {name: getattr(options, name) for name in _STORED_OPTIONS}
         fields["headers"] = {**self._system.carrier.headers(), **options.headers}
-        return self._entry(need, path, message_id, [path, message, fields])
+        expires = None
+        if options.time_to_live is not None:  # the time in the outbox counts
+            expires = self._system.world.now().timestamp() + to_seconds(options.time_to_live)
+        return self._entry(need, path, message_id, [path, message, fields, expires])
 
     def publish_entry(
         self, sender: Cell, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
@@ -145,12 +160,24 @@ class Receivers:
         entry_id = self._system.world.identity()
         return self._entry(need, f"topic {topic.name}", entry_id, [message, key, skipped])
 
-    def start_entry(self, run: str, call: Program[Any, Any, Any]) -> NewEntry:
-        """Encode the start of a run; raise `ValueError` if no open `Durable` has its program."""
+    def add_programs(self, programs: StartEncoder) -> None:
+        """Learn the programs of a `Durable`, which need not be open."""
+        self._latest_encoder = programs
+        self._encoders.update(dict.fromkeys(programs.names(), programs))
+
+    def start_entry(self, run: str, call: Program[Any, Any, Any]) -> NewEntry | None:
+        """Encode the start of a run; None if the system has never had a `Durable`.
+
+        Raises:
+            ValueError: If no `Durable` has the program.
+        """
         name = name_of(call)
-        starter = self._starter(name) or self.starters[0]
+        starter = self._starter(name)
+        encoder = starter.programs if starter else self._encoders.get(name, self._latest_encoder)
+        if encoder is None:
+            return None
         seed = self._system.world.identity()
-        encoded = starter.encode_start(call, seed, self._system.carrier.headers())
+        encoded = list(encoder.call_of("free_start", call, seed, self._system.carrier.headers()))
         return self._entry(Need("program", encoded[0]), f"program {name}", run, [run, encoded])
 
     def _entry(self, need: Need, receiver_name: str, entry_id: str, parts: object) -> NewEntry:
@@ -205,7 +232,7 @@ class Receivers:
         return encoding_of(self._system).values.loaded_class(need.class_name)
 
     def _starter(self, program: str) -> RunStarter | None:
-        return next((each for each in self.starters if each.has_program(program)), None)
+        return next((each for each in self.starters if program in each.programs.names()), None)
 
     # ------------------------------------------------------------ sending entries
 
@@ -232,15 +259,23 @@ class Receivers:
         if stored is not None:
             await stored
 
-    async def _tell(self, path: str, message: object, fields: dict[str, Any]) -> None:
+    async def _tell(
+        self, path: str, message: object, fields: dict[str, Any], expires: float | None
+    ) -> None:
         system = self._system
+        time_to_live = None if expires is None else expires - system.world.now().timestamp()
+        if time_to_live is not None and time_to_live <= 0:
+            reason = "the message waited longer than its time to live"
+            system.dead_letter(message, self._full_path(path), reason, LATE)
+            return
+        options = SendOptions(**fields, time_to_live=time_to_live)
         ref: ActorRef[Any] = ActorRef[Any].at(path)
         cell = receiver(system, ref)
         if cell is None:
             raise no_actor_error(system, ref, message)
         try:
             # A mailbox dies with the process, so the entry must stay until its handler has ended.
-            await cell.ask_nowait(message, math.inf, SendOptions(**fields))
+            await cell.ask_nowait(message, math.inf, options)
         except (AskFailed, StoreFailed):
             raise
         except Exception as error:
@@ -261,6 +296,9 @@ class Receivers:
         if parts is not None and need.kind in {"topic", "program"}:
             message = parts[0]
         elif parts is not None:
-            path, message, _fields = parts
-            target = f"/{self._system.name}{path}" if path.startswith("/") else path
+            path, message, *_options = parts
+            target = self._full_path(path)
         self._system.dead_letter(message, target, reason)
+
+    def _full_path(self, path: str) -> str:
+        return f"/{self._system.name}{path}" if path.startswith("/") else path

@@ -31,6 +31,9 @@ class CollectedSends(SendCollector, Protocol):
     def release(self) -> None:
         """Send what cannot be stored, because the commit is done."""
 
+    def discard_for_stash(self) -> None:
+        """Forget everything with a warning, because the handler has stashed its message."""
+
     def discard(self) -> None:
         """Forget everything, because the handler has failed."""
 

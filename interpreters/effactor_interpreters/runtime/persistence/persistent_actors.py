@@ -293,6 +293,7 @@ class Persistence(Middleware):
         with holding(sends):
             outcome = await _outcome(envelope, message, next_fn)
         if envelope.stashed:
+            sends.discard_for_stash()
             return None
         now = self._cell.system.world.now().timestamp()
         reply = StoredReply(envelope.id, now, fingerprint, self._values.dumps(outcome))

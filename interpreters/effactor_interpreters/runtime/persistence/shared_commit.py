@@ -125,7 +125,8 @@ class SharedCommit:
         self._unstored.append(_Unstored(envelope, reply, handled))
         if handled is not None:
             self.replies[handled.reply.id] = handled.reply
-        if self._storing is None and not self.has_failed:
+        is_storing = self._storing is not None and not self._storing.done()
+        if not is_storing and not self.has_failed:
             self._storing = asyncio.create_task(self._store_all(), context=Context())
 
     def _exclude_from_deadlocks(self, reply: Reply) -> None:
@@ -135,11 +136,8 @@ class SharedCommit:
             self._cell.system.settled += 1
 
     async def _store_all(self) -> None:
-        try:
-            while self._unstored and not self.has_failed:
-                await self._store(list(self._unstored))
-        finally:
-            self._storing = None
+        while self._unstored and not self.has_failed:
+            await self._store(list(self._unstored))
         if self.has_failed:
             what = f"time limit of a failed commit of {self._cell.ref.path}"
             self._timer = self._cell.system.world.call_later(HANDLER_TIMEOUT, self._fail_asks, what)
@@ -169,7 +167,7 @@ class SharedCommit:
 
     async def wait(self) -> None:
         """Wait until all that was added is stored, or a commit has failed."""
-        while self._storing is not None:
+        while self._storing is not None and not self._storing.done():
             # The earlier messages are not canceled with this one. A stop follows in the mailbox.
             with suppress(asyncio.CancelledError):
                 await asyncio.wait([self._storing])

@@ -38,7 +38,7 @@ class SendCollector(Protocol):
         """Hold a message for a topic of a system."""
 
     def start(self, run: str, call: Program[Any, Any, Any], as_task: Callable[[], None]) -> None:
-        """Hold the start of a run. *as_task* starts it where no `Durable` is open."""
+        """Hold the start of a run. *as_task* starts it in a system without a `Durable`."""
 
 
 HELD_SENDS: Final[ContextVar[SendCollector | None]] = ContextVar("effactor_held", default=None)

@@ -1,0 +1,82 @@
+"""`effactor outbox`: show, retry and discard what persistent actors have not delivered."""
+
+from __future__ import annotations
+
+import time
+from datetime import UTC, datetime
+from functools import partial
+from typing import Final
+
+import click
+
+from effactor.cli import _console as console
+from effactor.cli._console import FAILURE, SUCCESS, WrongInput
+from effactor.cli._run_databases import request_of
+from effactor.cli._runs import JSON_OPTION, print_result
+from effactor_interpreters.storage import outbox as entries
+
+_STORE_PARAMETERS: Final = (click.Argument(["store"]), JSON_OPTION)
+
+
+@click.group(no_args_is_help=False)
+def outbox() -> None:
+    """Show, retry and discard what persistent actors have not delivered.
+
+    STORE is their SQLite file or `postgresql://` URL. The commands work while processes use it.
+    """
+
+
+def _refuse_temporal(store: str) -> None:
+    if store.lower().startswith("temporal:"):
+        raise WrongInput("the outbox is not on Temporal; name the store= of the Durable")
+
+
+@outbox.command("list", params=[*_STORE_PARAMETERS])
+@click.option("--limit", type=click.IntRange(1, 10**9), default=100, help="The most entries.")
+def list_entries(store: str, *, limit: int, as_json: bool) -> None:
+    """List the entries, the oldest first, with the error of the last attempt.
+
+    Those that are set aside come before those that wait. The JSON also has each encoded message.
+    """
+    _refuse_temporal(store)
+    read = partial(entries.list_entries, limit + 1)  # one more tells whether any are left out
+    found = request_of(store, lambda stored: stored.engine.database.read(read))
+    data: list[dict[str, object]] = []
+    lines: list[str] = []
+    for entry in found[:limit]:
+        at = datetime.fromtimestamp(entry.at, UTC)
+        data.append(entry._asdict() | {"at": at})
+        lines.append(f"{at:%F %T}  {entry.state:9}  {entry.id}  {entry.sender} -> {entry.receiver}")
+        if entry.error:
+            lines.append(f"    {entry.error}")
+    print_result(data, *(lines or ["no entries"]), as_json=as_json)
+    if len(found) > limit:
+        console.error("more entries follow; raise --limit")
+
+
+@outbox.command(params=[*_STORE_PARAMETERS])
+@click.argument("ids", metavar="[ID]...", nargs=-1)
+def retry(store: str, ids: tuple[str, ...], *, as_json: bool) -> int:
+    """Deliver entries that were set aside: those with these ids, or else all.
+
+    Exit status 1 means that there were none.
+    """
+    _refuse_temporal(store)
+    change = partial(entries.retry, ids, time.time())
+    count = request_of(store, lambda stored: stored.engine.database.write(change))
+    print_result({"retried": count}, f"retried entries: {count:,}", as_json=as_json)
+    return SUCCESS if count else FAILURE
+
+
+@outbox.command(params=[*_STORE_PARAMETERS])
+@click.argument("ids", metavar="ID...", nargs=-1, required=True)
+def discard(store: str, ids: tuple[str, ...], *, as_json: bool) -> int:
+    """Delete the entries with these ids for good. One that is under way may still arrive.
+
+    Exit status 1 means that there were none.
+    """
+    _refuse_temporal(store)
+    change = partial(entries.discard, ids)
+    count = request_of(store, lambda stored: stored.engine.database.write(change))
+    print_result({"discarded": count}, f"discarded entries: {count:,}", as_json=as_json)
+    return SUCCESS if count else FAILURE

@@ -1,0 +1,76 @@
+"""`effactor outbox`."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from typing import TYPE_CHECKING
+
+import pytest
+from accounts import Account, Statement, Transfer
+from lives import until
+
+from effactor import ActorSystem, virtual
+from effactor_interpreters.runtime.outbox import channel_delivery
+
+if TYPE_CHECKING:
+    from shell import Shell
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
+def store(request: pytest.FixtureRequest, shell: Shell) -> str:
+    is_file = request.param == "sqlite"
+    return str(shell.folder / "bank.db" if is_file else request.getfixturevalue("postgres_url"))
+
+
+def bookings_of_bob(store: str, count: int, *amounts: int) -> list[int]:
+    """Let a process send some amounts, and wait until Bob has so many bookings."""
+
+    async def main() -> list[int]:
+        async with ActorSystem(store=store) as system:
+
+            async def has_them() -> bool:
+                return len(await system.ask(virtual(Account, "bob"), Statement())) >= count
+
+            await system.ask(virtual(Account, "ada"), Transfer("bob", amounts))
+            await until(has_them)
+            return await system.ask(virtual(Account, "bob"), Statement())
+
+    return asyncio.run(main())
+
+
+def test_entries_that_are_set_aside_are_listed_discarded_and_retried(
+    shell: Shell, store: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refuse_large(cents: int) -> None:
+        if cents > 100:
+            raise ValueError("too much")
+
+    with monkeypatch.context() as bug:
+        bug.setattr(Account, "before_credit", refuse_large)
+        bug.setattr(channel_delivery, "MAX_ATTEMPTS", 1)
+        assert bookings_of_bob(store, 1, 200, 300, 400, 5) == [5]
+    page = shell.effactor("outbox", "list", store, "--limit", "1")
+    line = r".* set_aside  \S+  account/ada -> /virtual/account/bob\n    .*ValueError: too much\n"
+    assert re.fullmatch(line, page.out)
+    assert "more entries follow" in page.err
+    entries = json.loads(shell.effactor("outbox", "list", store, "--json").out)
+    assert '"cents":300' in entries[1]["body"]
+
+    assert shell.effactor("outbox", "discard", store, entries[1]["id"]).status == 0
+    assert shell.effactor("outbox", "discard", store, entries[1]["id"]).status == 1
+    assert shell.effactor("outbox", "retry", store, entries[2]["id"]).out == "retried entries: 1\n"
+    assert bookings_of_bob(store, 2) == [5, 400]
+    assert shell.effactor("outbox", "retry", store).out == "retried entries: 1\n"
+    assert bookings_of_bob(store, 3) == [5, 400, 200]
+    assert shell.effactor("outbox", "list", store).out == "no entries\n"
+
+
+@pytest.mark.parametrize(
+    ("where", "text"), [("missing.db", "does not exist"), ("temporal://a/b/c", "name the store=")]
+)
+def test_a_store_that_is_none_is_refused(shell: Shell, where: str, text: str) -> None:
+    said = shell.effactor("outbox", "list", where)
+    assert said.status == 2
+    assert text in said.err

@@ -1,0 +1,740 @@
+"""The outbox: what a persistent actor's handler sends is stored with its state, and delivered."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from dataclasses import dataclass
+from functools import partial, wraps
+from typing import TYPE_CHECKING, Any, ParamSpec
+
+import pytest
+from accounts import Account, Credit, Statement, Transfer
+from lives import DAY, until
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Directive,
+    Do,
+    MemoryMailbox,
+    Message,
+    OneForOneStrategy,
+    SendOptions,
+    free_ask,
+    free_sleep,
+    free_start,
+    free_tell,
+    handler,
+    program,
+    virtual,
+)
+from effactor.errors import StoreFailed, Unencodable
+from effactor.interpreters import Durable, MemoryBroker, Simulation, crash_sweep, simulate
+from effactor.programs import stash
+from effactor.topics import free_publish, free_subscribe, topic
+from effactor_interpreters.runtime.outbox import channel_delivery, courier
+from effactor_interpreters.runtime.outbox.part import outbox_of
+from effactor_interpreters.runtime.persistence.stores import stores_of
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+    from pathlib import Path
+
+    from effactor_interpreters.storage.store import Store
+
+P = ParamSpec("P")
+
+BANK = "bank.db"
+NEWS = topic("news", str)
+ADA = virtual(Account, "ada")
+BOB = virtual(Account, "bob")
+INBOX: ActorRef[Any] = ActorRef[Any].at("/inbox")
+
+
+def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+    """Run a test in virtual time, on the real SQL in memory. Its receivers may raise."""
+
+    @wraps(test)
+    def run(*args: P.args, **kwargs: P.kwargs) -> None:
+        async def scenario(sim: Simulation) -> bool:
+            sim.allow(ValueError, ConnectionError)
+            await test(*args, **kwargs)
+            return True
+
+        ended = simulate(scenario, jitter=0)
+        if ended.error is not None:
+            raise ended.error
+        assert ended.value
+
+    return run
+
+
+class DeclinedError(Exception):
+    pass
+
+
+@dataclass(frozen=True)
+class Act(Message[Any, DeclinedError]):
+    action: Callable[[], Any]
+
+
+class Sender(Actor[Act], persistent="sender"):
+    """Its handler does what the message says."""
+
+    count = 0
+
+    @handler
+    def act(self, message: Act) -> Any:
+        self.count += 1
+        return message.action()
+
+    def save_state(self) -> int:
+        return self.count
+
+    def load_state(self, state: int) -> None:
+        self.count = state
+
+
+SENDER = virtual(Sender, "s")
+
+
+class Receiver(Actor[Any]):
+    """It is not persistent, so it shows each repetition."""
+
+    def __init__(self, got: list[Any], then: Callable[[Any], Any] = lambda _: None) -> None:
+        self.got = got
+        self.then = then
+
+    def on_receive(self, message: Any) -> Any:
+        self.got.append(message)
+        return self.then(message)
+
+
+async def receiver(
+    system: ActorSystem, then: Callable[[Any], Any] = lambda _: None, **how: Any
+) -> list[Any]:
+    """Spawn `INBOX`, and return the list of what it gets."""
+    got: list[Any] = []
+    await system.spawn(lambda: Receiver(got, then), "inbox", **how)
+    return got
+
+
+def tells(*messages: object, to: ActorRef[Any] = INBOX, **options: Any) -> Act:
+    @program
+    def send() -> Do[None]:
+        for message in messages:
+            yield from free_tell(to, message, options=SendOptions(**options))
+
+    return Act(lambda: send())  # noqa: PLW0108 - a digest of a program would need its arguments
+
+
+def refuse_bad(message: object) -> None:
+    if message == "bad":
+        raise ValueError("no good")
+
+
+def never(_message: object) -> Awaitable[object]:
+    return asyncio.Event().wait()
+
+
+def store_of(system: ActorSystem) -> Store:
+    store = stores_of(system_of(system)).current
+    assert store is not None
+    return store
+
+
+async def entries(system: ActorSystem) -> list[outbox.ListedEntry]:
+    return await store_of(system).database.read(partial(outbox.list_entries, 100))
+
+
+async def delivered(system: ActorSystem) -> None:
+    """Wait until no entry waits. It counts looks, as a fake clock races while a file commits."""
+    select = partial(execute, "SELECT 1 FROM effactor_channels")
+    for _ in range(500):
+        if not await store_of(system).database.read(select):
+            return
+        await asyncio.sleep(0.25)
+    pytest.fail("entries still wait")
+
+
+async def leave_entries(*messages: object, **options: Any) -> None:
+    """Let a process end while its receiver hangs in the first of these messages."""
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, never)
+        await system.ask(SENDER, tells(*messages, **options))
+        await until(lambda: got)
+        await system.shutdown("now")
+
+
+@pytest.fixture
+def with_store(tmp_path: Path) -> Callable[[ActorSystem], None]:
+    def give(system: ActorSystem) -> None:
+        stores = stores_of(system_of(system))
+        stores.own = stores.at("test", tmp_path / BANK)
+
+    return give
+
+
+# ---------------------------------------------------------------- exactly if the state is stored
+
+
+async def test_each_way_to_send_waits_for_the_commit_and_keeps_its_order(
+    system: ActorSystem, with_store: Callable[[ActorSystem], None]
+) -> None:
+    async def send(ending: Exception | None) -> None:
+        await inbox.tell("tell")
+        inbox.tell_nowait("nowait")
+        await asyncio.create_task(inbox.tell("task"))
+        await system.run_free(free_tell(inbox, "program"))
+        await system.publish(NEWS, "publish")
+        await system.run_free(free_publish(NEWS, "free_publish"))
+        await asyncio.sleep(0.01)
+        assert not got
+        if ending is not None:
+            raise ending
+
+    with_store(system)
+    got = await receiver(system)
+    inbox = await system.get_actor("/inbox")
+    await system.run_free(free_subscribe(NEWS, inbox))
+    for error in (DeclinedError(), OSError()):
+        with pytest.raises(type(error)):
+            await system.ask(SENDER, Act(partial(send, error)))
+    assert await entries(system) == []
+    await system.ask(SENDER, Act(partial(send, None)))
+    await delivered(system)
+    assert got == ["tell", "nowait", "task", "program", "publish", "free_publish"]
+
+
+@simulated
+async def test_a_handler_that_runs_again_or_a_repeated_id_sends_once() -> None:
+    runs: list[None] = []
+
+    async def lose_once() -> None:
+        runs.append(None)
+        await inbox.tell(f"run {len(runs)}")
+        await nameless.tell(f"run {len(runs)}")
+        if len(runs) == 1:
+            await other.ask(SENDER, Act(int))
+
+    async with ActorSystem(store=BANK) as system, ActorSystem(store=BANK) as other:
+        got = await receiver(system)
+        inbox = await system.get_actor("/inbox")
+        nameless = await system.spawn(lambda: Receiver(got))
+        for _ in range(2):
+            await system.ask(SENDER, Act(lose_once), options=SendOptions(id="one"))
+        await delivered(system)
+    assert got == ["run 2", "run 2"]
+
+
+@simulated
+async def test_a_commit_whose_answer_is_lost_still_sends_everything_once() -> None:
+    async def save_and_fail(*arguments: Any) -> None:
+        await save(*arguments)
+        raise StoreFailed(BANK, "the answer is lost")
+
+    async def send() -> None:
+        await nameless.tell("from memory")
+        await system.run_free(free_tell(INBOX, "stored"))
+
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system)
+        nameless = await system.spawn(lambda: Receiver(got))
+        store: Any = store_of(system)
+        save = store.save
+        store.save = save_and_fail
+        with pytest.raises(StoreFailed):
+            await system.ask(SENDER, Act(send), options=SendOptions(id="one"))
+        store.save = save
+        await system.ask(SENDER, Act(send), options=SendOptions(id="one"))
+        await delivered(system)
+    assert sorted(got) == ["from memory", "stored"]
+
+
+@simulated
+async def test_a_handler_that_stashes_sends_nothing_and_is_told_so(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system)
+        await system.tell(SENDER, Act(lambda: free_tell(INBOX, "load").then(stash())))
+        await asyncio.sleep(1)
+    assert got == []
+    assert "Sender sends something, and then stashes its message" in caplog.text
+
+
+@simulated
+async def test_a_message_that_cannot_be_stored_is_refused_or_sent_with_a_warning(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    lock = threading.Lock()
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system)
+        with pytest.raises(Unencodable):
+            await system.ask(SENDER, tells(lock, to=BOB))
+        await system.ask(SENDER, tells(lock))
+    assert got == [lock]
+    assert "it is not stored, so a crash loses it" in caplog.text
+
+
+@simulated
+async def test_a_message_keeps_its_id_conversation_and_headers_in_the_next_process() -> None:
+    seen: list[Any] = []
+
+    class Reader(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            envelope = self.context.message
+            seen.append((envelope.id, envelope.correlation_id, dict(envelope.headers)))
+            await asyncio.sleep(1)
+
+    async with ActorSystem(store=BANK) as system:
+        await system.spawn(Reader, "inbox")
+        order = SendOptions(correlation_id="order-7")
+        await system.ask(SENDER, tells("a", headers={"tenant": "x"}), options=order)
+        await until(lambda: seen)
+        await system.shutdown("now")
+    async with ActorSystem(store=BANK) as system:
+        await system.spawn(Reader, "inbox")
+        await delivered(system)
+    [first, second] = seen
+    assert second == first
+    assert first[1:] == ("order-7", {"tenant": "x"})
+
+
+@simulated
+async def test_the_time_in_the_outbox_counts_towards_the_time_to_live() -> None:
+    await leave_entries("stale", time_to_live=60)
+    await asyncio.sleep(DAY)
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system)
+        await delivered(system)
+        assert [letter.message for letter in system.dead_letters] == ["stale"]
+    assert got == []
+
+
+# ---------------------------------------------------------------- crashes
+
+
+@program
+def pay_bob() -> Do[None, Any]:
+    yield from free_ask(ADA, Transfer("bob", (1, 2)))
+    yield from free_ask(ADA, Transfer("bob", (3,)))
+    yield from free_sleep(1)  # so that the process can also die during the deliveries
+
+
+@pytest.mark.slow
+def test_after_a_crash_at_any_point_each_credit_is_booked_once_and_in_order() -> None:
+    async def check(system: ActorSystem) -> None:
+        await asyncio.sleep(60)
+        assert await system.ask(ADA, Statement()) == [-1, -2, -3]
+        assert await system.ask(BOB, Statement()) == [1, 2, 3]
+
+    verdict = crash_sweep(pay_bob(), check, actors=[Account], cancel=False, max_downtime=0)
+    assert verdict.ok, str(verdict)
+
+
+class Seat(Actor[str], persistent="seat"):
+    state = "free"
+
+    @handler
+    @program
+    def change(self, message: str) -> Do[str]:
+        if message == "hold":
+            self.state = "held"
+            yield from free_start(expire(), id="expiry")
+        elif message == "expire" and self.state == "held":
+            self.state = "expired"
+        return self.state
+
+    def save_state(self) -> str:
+        return self.state
+
+    def load_state(self, state: str) -> None:
+        self.state = state
+
+
+SEAT = virtual(Seat, "a1")
+
+
+@program
+def expire() -> Do[None]:
+    yield from free_sleep(1)
+    yield from free_tell(SEAT, "expire")
+
+
+@program
+def hold() -> Do[None, Any]:
+    yield from free_ask(SEAT, "hold")
+
+
+@pytest.mark.slow
+def test_a_reminder_does_not_overtake_the_state_that_it_is_about() -> None:
+    """If it did, it would find the seat free after a crash, and the seat would stay held."""
+
+    async def check(system: ActorSystem) -> None:
+        await asyncio.sleep(60)
+        assert await system.ask(SEAT, "look") == "expired"
+
+    async def client(durable: Durable) -> None:
+        await durable.start(hold(), id="hold")
+
+    verdict = crash_sweep(client, check, programs=[hold, expire], actors=[Seat], orders=1)
+    assert verdict.ok, str(verdict)
+
+
+@simulated
+async def test_the_start_of_a_handler_that_fails_does_not_happen() -> None:
+    @program
+    def start_and_fail() -> Do[None]:
+        yield from free_start(expire())
+        yield from free_sleep(5)
+        raise DeclinedError
+
+    async with ActorSystem() as system, Durable(system, BANK, [expire], actors=[Seat]) as durable:
+        with pytest.raises(DeclinedError):
+            await system.ask(SENDER, Act(lambda: start_and_fail()))  # noqa: PLW0108
+        with pytest.raises(ValueError, match="hold"):
+            await system.ask(SENDER, Act(lambda: free_start(hold())))
+        await asyncio.sleep(60)
+        assert await durable.runs() == []
+
+
+@pytest.mark.parametrize("when", ["before it is entered", "after it was left"])
+@simulated
+async def test_a_start_is_stored_also_while_the_durable_is_not_open(when: str) -> None:
+    async with ActorSystem(store=BANK) as system:
+        durable = Durable(system, BANK, [expire], actors=[Seat])
+        if when == "after it was left":
+            async with durable:
+                pass
+        await system.ask(SEAT, "hold")
+    async with ActorSystem() as system, Durable(system, BANK, [expire], actors=[Seat]):
+        await asyncio.sleep(60)
+        assert await system.ask(SEAT, "look") == "expired"
+
+
+@simulated
+async def test_without_a_durable_a_start_is_a_task_and_a_warning(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with ActorSystem(store=BANK) as system:
+        await system.ask(SEAT, "hold")
+        await asyncio.sleep(60)
+        assert await system.ask(SEAT, "look") == "expired"
+    assert "the run is a task, which is lost with the process" in caplog.text
+
+
+@simulated
+async def test_an_entry_with_which_processes_die_is_set_aside_alone() -> None:
+    await leave_entries("deadly", "harmless")
+    async with ActorSystem(store=BANK) as system:
+        died = "UPDATE effactor_channels SET holder = 'dead', crashes = $1"
+        change = partial(execute, died, channel_delivery.MAX_CRASHES - 1)
+        await store_of(system).database.write(change)
+        got = await receiver(system)
+        await delivered(system)
+        [entry] = await entries(system)
+    assert got == ["harmless"]
+    assert entry.error == "20 processes have died while they delivered it"
+
+
+# ---------------------------------------------------------------- receivers that fail or lack
+
+
+@simulated
+async def test_a_failing_entry_holds_back_its_channel_until_it_is_set_aside(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, refuse_bad)
+        await system.ask(SENDER, tells("first", "bad", "last"))
+        await system.ask(SENDER, tells(Credit(1), to=BOB))
+        await asyncio.sleep(10)
+        assert got == ["first", "bad", "bad", "bad", "bad"]
+        assert await system.ask(BOB, Statement()) == [1]
+        await asyncio.sleep(600)
+        assert got == ["first", *["bad"] * 10, "last"]
+        [entry] = await entries(system)
+        assert [letter.message for letter in system.dead_letters] == ["bad"]
+        gauge = await outbox_of(system_of(system)).gauge("effactor.outbox.entries")
+    assert entry.state == "set_aside"
+    assert entry.error == "10 attempts have failed, the last with ValueError: no good"
+    assert "effactor outbox retry" in caplog.text
+    counts = {reading.attributes["effactor.entry.state"]: reading.value for reading in gauge}
+    assert counts == {"waiting": 0, "set_aside": 1}
+
+
+@simulated
+async def test_the_attempts_of_all_processes_count_together() -> None:
+    """Else an entry that stops its receiver would do so in each new process, for ever."""
+    await leave_entries("bad", "last")
+    got: list[Any] = []
+    stops = OneForOneStrategy(decider={ValueError: Directive.STOP})
+    for _ in range(channel_delivery.MAX_ATTEMPTS + 1):
+        async with ActorSystem(store=BANK, strategy=stops) as system:
+            got = await receiver(system, refuse_bad)
+            await asyncio.sleep(10)
+    assert got == ["last"]
+
+
+@simulated
+async def test_a_declared_failure_of_the_receiver_is_a_delivery(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    def decline(_message: object) -> None:
+        raise DeclinedError
+
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, decline)
+        await system.ask(SENDER, tells(Declinable()))
+        await delivered(system)
+        assert await entries(system) == []
+    assert got == [Declinable()]
+    assert "has refused Declinable(), which a persistent actor has told it" in caplog.text
+
+
+@dataclass(frozen=True)
+class Declinable(Message[None, DeclinedError]):
+    pass
+
+
+@pytest.mark.parametrize("error", [StoreFailed(BANK, "it is away"), ConnectionError()])
+@simulated
+async def test_an_outage_sets_nothing_aside_and_the_pauses_grow(error: Exception) -> None:
+    outage = [error]
+
+    def fail_in_outage(_message: object) -> None:
+        if outage:
+            raise outage[0]
+
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, fail_in_outage)
+        await system.ask(SENDER, tells("a", "b"))
+        await asyncio.sleep(900)
+        outage.clear()
+        await delivered(system)
+        assert await entries(system) == []
+    assert got == [*["a"] * 21, "b"]
+
+
+@simulated
+async def test_a_full_mailbox_loses_nothing() -> None:
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, free_sleep, mailbox=MemoryMailbox(1, "reject"))
+        await system.tell(INBOX, 900)
+        await until(lambda: got)
+        await system.tell(INBOX, 1)
+        await system.ask(SENDER, tells(2))
+        await asyncio.sleep(1000)
+    assert got == [900, 1, 2]
+
+
+@simulated
+async def test_a_broker_that_is_away_gets_the_message_later() -> None:
+    class AwayBroker(MemoryBroker):
+        is_away = True
+
+        def publish(self, *arguments: Any, **options: Any) -> Any:
+            if self.is_away:
+                raise TimeoutError
+            return super().publish(*arguments, **options)
+
+    broker = AwayBroker()
+    got: list[Any] = []
+    async with ActorSystem(store=BANK, broker=broker) as system:
+        nameless = await system.spawn(lambda: Receiver(got))
+        await system.run_free(free_subscribe(NEWS, nameless))
+        await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
+        await asyncio.sleep(900)
+        broker.is_away = False
+        await delivered(system)
+    assert got == ["a"]
+
+
+@simulated
+async def test_progress_is_recorded_when_the_store_is_back() -> None:
+    async def fail(*_arguments: Any, **_options: Any) -> None:
+        raise StoreFailed(BANK, "it is away")
+
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, free_sleep)
+        await system.ask(SENDER, tells(2, 3))
+        database: Any = store_of(system).database
+        database.write = fail
+        await asyncio.sleep(30)
+        del database.write
+        await delivered(system)
+    assert got == [2, 3]
+
+
+@simulated
+async def test_entries_wait_for_a_process_that_has_their_receiver(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    await leave_entries("a", "b")
+    await asyncio.sleep(DAY)
+    async with ActorSystem(store=BANK) as lacking:
+        await asyncio.sleep(DAY)
+        assert [entry.attempts for entry in await entries(lacking)] == [0, 0]
+        assert "they wait until a process can deliver them; spawn the actor /inbox" in caplog.text
+        async with ActorSystem(store=BANK) as system:
+            got = await receiver(system)
+            await delivered(system)
+    assert got == ["a", "b"]
+
+
+# ---------------------------------------------------------------- the operator
+
+
+async def set_aside_bad(system: ActorSystem) -> tuple[list[Any], list[None]]:
+    """Return what the receiver gets afterwards, and a list to clear when its code is mended."""
+    is_broken = [None]
+
+    def handle(message: object) -> Any:
+        if message == "bad" and is_broken:
+            raise ValueError
+        return free_sleep(0.1)
+
+    got = await receiver(system, handle)
+    await system.ask(SENDER, tells("bad", id="the bad one"))
+    await asyncio.sleep(600)
+    got.clear()
+    return got, is_broken
+
+
+@simulated
+async def test_an_entry_that_is_retried_during_later_deliveries_is_not_lost() -> None:
+    async with ActorSystem(store=BANK) as system:
+        got, is_broken = await set_aside_bad(system)
+        is_broken.clear()
+        await system.ask(SENDER, tells("a", "b"))
+        assert await store_of(system).database.write(partial(outbox.retry, ["the bad one"], 0)) == 1
+        await delivered(system)
+        assert await entries(system) == []
+    assert got == ["a", "b", "bad"]
+
+
+@simulated
+async def test_an_entry_that_is_discarded_between_attempts_is_not_sent_again() -> None:
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, refuse_bad)
+        await system.ask(SENDER, tells("bad", id="the bad one"))
+        await system.ask(SENDER, tells("last"))
+        await asyncio.sleep(0.5)
+        await store_of(system).database.write(partial(outbox.discard, ["the bad one"]))
+        await delivered(system)
+    assert got == ["bad", "last"]
+
+
+@simulated
+async def test_prune_keeps_the_reply_to_a_message_that_may_come_again() -> None:
+    async with ActorSystem(store=BANK) as system:
+        store = store_of(system)
+        await system.ask(BOB, Credit(5), options=SendOptions(id="credit"))
+        await receiver(system, never)
+        await system.ask(SENDER, tells("hangs", id="credit"))
+        await store.prune(until=1e12)
+        await system.ask(BOB, Credit(5), options=SendOptions(id="credit"))
+        assert await system.ask(BOB, Statement()) == [5]
+        await system.shutdown("now")
+
+
+# ---------------------------------------------------------------- leases and the shutdown
+
+
+def test_a_holder_that_was_replaced_gets_no_more_entries_and_sets_none_aside(
+    tmp_path: Path,
+) -> None:
+    async def main() -> None:
+        async with ActorSystem() as system:
+            write = stores_of(system_of(system)).at("test", tmp_path / BANK).database.write
+            new = [outbox.NewEntry("b", "needs", entry_id, "") for entry_id in "xy"]
+            lease = outbox.ChannelLease("old", 5)
+            [old] = await write(partial(outbox.add, "a", 1, new, lease, 0))
+            claim = partial(outbox.claim, outbox.ChannelLease("new", 20), "needs")
+            assert await write(partial(claim, 4, [], 9)) == []
+            [current] = await write(partial(claim, 5, [], 9))
+            failed = outbox.FailedAttempt(old.entries[0], 10, "", is_last=True)
+            progress = outbox.ChannelProgress((), failed)
+            assert await write(partial(outbox.advance, old, progress, 9)) == []
+            rest = await write(partial(outbox.advance, current, outbox.ChannelProgress(), 9))
+            assert [entry.id for entry in rest] == ["x", "y"]
+
+    asyncio.run(main())
+
+
+@simulated
+async def test_a_living_process_keeps_its_channel_and_reports_a_delivery_that_hangs(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    url = "postgresql://db/bank"
+    async with ActorSystem() as setup:
+        # Only a store that is polled has leases to renew.
+        stores_of(system_of(setup)).at("test", url).database.poll_interval = 1
+    async with ActorSystem(store=url) as system, ActorSystem(store=url) as other:
+        await receiver(system, lambda _: stash())
+        got_by_other = await receiver(other)
+        await system.ask(SENDER, tells("a"))
+        await asyncio.sleep(70)
+        assert got_by_other == []
+        assert "sender/s has waited 60 s for /inbox to take" in caplog.text
+
+
+@simulated
+async def test_a_shutdown_delivers_for_a_limited_time_and_leaves_the_rest() -> None:
+    seconds = [1 + number / 1000 for number in range(20)]
+    async with ActorSystem(store=BANK) as system:
+        first = await receiver(system, free_sleep)
+        await system.ask(SENDER, tells(*seconds))
+    async with ActorSystem(store=BANK) as system:
+        second = await receiver(system)
+        await delivered(system)
+    assert len(first) == 1 + courier.DRAIN_TIMEOUT  # it counts from the end of the first
+    assert first + second == seconds
+
+
+@simulated
+async def test_a_shutdown_does_not_wait_for_another_attempt() -> None:
+    loop = asyncio.get_running_loop()
+    async with ActorSystem(store=BANK) as system:
+        got = await receiver(system, refuse_bad)
+        await system.ask(SENDER, tells("bad"))
+        await asyncio.sleep(0.5)
+        began = loop.time()
+    assert loop.time() == began
+    assert got == ["bad"]
+
+
+# ---------------------------------------------------------------- the ids of a class
+
+
+@simulated
+async def test_the_ids_of_a_class_are_listed_in_pages() -> None:
+    ids = ["a/b", "ada", "bob", "x" * 2000, "zoë\0"]
+    async with ActorSystem(store=BANK) as system:
+        await system.ask(SENDER, Act(int))
+        for each in ids:
+            await system.ask(virtual(Account, each), Credit(1))
+        await (await system.spawn(Account, "carl")).ask(Credit(1))
+        await system.spawn(Account, "silent")
+    async with ActorSystem(store=BANK) as system:
+        listed = await system.persistent_ids(Account, limit=2)
+        assert len(listed) == 2
+        for _ in range(4):
+            listed += await system.persistent_ids(Account, after=listed[-1], limit=2)
+    assert sorted(listed) == sorted([*ids, "carl"])
+
+
+async def test_bad_arguments_for_the_list_of_ids_are_refused() -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(TypeError, match="cls must be an actor class with persistent="):
+            await system.persistent_ids(Receiver)
+        with pytest.raises(ValueError, match="limit must be"):
+            await system.persistent_ids(Account, limit=0)
+        with pytest.raises(ValueError, match="the system has no store"):
+            await system.persistent_ids(Account)
