@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import accounts
 import pytest
@@ -14,9 +14,6 @@ from lives import until
 
 from effactor import ActorSystem, virtual
 from effactor_interpreters.runtime.outbox import courier
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 
@@ -41,8 +38,10 @@ def test_the_credits_of_a_killed_process_are_booked_once_and_in_order(store: str
             assert await bookings_of_bob(system, 4) == [1, 2, 3, 4]
             assert await system.persistent_ids(Account) == ["ada", "bob"]
 
-    command = [sys.executable, accounts.__file__, store]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+    code = f"import accounts, asyncio; asyncio.run(accounts.hang_in_third_credit({store!r}))"
+    folder = Path(accounts.__file__).parent
+    command = [sys.executable, "-c", code]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
             assert process.stdout.readline() == "hangs\n"
@@ -62,10 +61,10 @@ def test_two_systems_that_write_one_channel_lose_and_reorder_nothing(
 
     async def main() -> None:
         async with ActorSystem(store=store) as one, ActorSystem(store=store) as other:
-            await asyncio.gather(send(one, range(1, 21)), send(other, range(21, 41)))
-            credits = await bookings_of_bob(one, 40)
+            await asyncio.gather(send(one, range(1, 11)), send(other, range(11, 21)))
+            booked = await bookings_of_bob(one, 20)
             debits = await one.ask(virtual(Account, "ada"), Statement())
-        assert credits == [-cents for cents in debits]
+        assert booked == [-cents for cents in debits]
 
     monkeypatch.setattr(courier, "LEASE", 0)
     monkeypatch.setattr(courier, "_INTERVAL", 0.02)

@@ -23,6 +23,7 @@ from effactor import (
     Program,
     SendOptions,
     ThreadedMailbox,
+    VirtualActorRegistry,
     free_ask,
     free_sleep,
     free_spawn,
@@ -31,6 +32,7 @@ from effactor import (
     handler,
     pool,
     race,
+    virtual,
 )
 from effactor.actors import Full, Inbox, Queued
 from effactor.actors._ref import binding_of
@@ -922,6 +924,61 @@ async def joined(threads: list[threading.Thread]) -> None:
     for thread in threads:
         await asyncio.get_running_loop().run_in_executor(None, thread.join, 60)
         assert not thread.is_alive()
+
+
+class FarShelf(Shelf):
+    """Sends its items to a server, which confirms or refuses each."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.confirmation: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def put(self, item: Queued) -> Any:
+        return self.confirmation
+
+
+class ThreadedShelves(Shelves):
+    threaded = True
+
+
+async def test_a_tell_from_a_thread_that_its_server_refuses_is_a_dead_letter() -> None:
+    async with ActorSystem() as system:
+        shelf = FarShelf()
+        ref = await system.spawn(Worker, mailbox=ThreadedShelves(shelf))
+        await asyncio.to_thread(ref.tell_nowait, Job(1))
+        assert not system.dead_letters
+        shelf.confirmation.set_exception(ConnectionError("out of reach"))
+        await asyncio.wait([shelf.confirmation])
+        [dead_letter] = system.dead_letters
+    assert dead_letter.message == Job(1)
+    assert dead_letter.reason == "out of reach"
+
+
+class TightShelf(Shelf):
+    """Has room for one item, and fails once its actor has taken one."""
+
+    def put(self, item: Queued) -> Any:
+        return Full.WAIT if self.items else super().put(item)
+
+    def take(self) -> Queued | None:
+        self.refuses = self.refuses or bool(self.items)
+        return super().take()
+
+
+@in_one_world
+async def test_a_tell_that_a_later_incarnation_has_no_room_for_is_not_lost_unseen(
+    system: ActorSystem,
+) -> None:
+    registry = VirtualActorRegistry(system)
+    await registry.tell(Worker, "w", Job(1.0), mailbox=MemoryMailbox(5))
+    await asyncio.sleep(0.01)
+    for name in ("second", "third"):  # the mailbox is that of the next incarnation
+        await registry.tell(Worker, "w", Job(name), mailbox=Shelves(TightShelf()))
+    await (await system.get_actor(virtual(Worker, "w").path)).stop("current")
+    await asyncio.sleep(10)
+    [dead_letter] = system.dead_letters
+    assert dead_letter.message == Job("third")
+    assert dead_letter.reason == "out of reach"
 
 
 def test_any_thread_may_tell_into_a_threaded_mailbox() -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec
 import pytest
 from accounts import Account, Credit, Statement, Transfer
 from lives import DAY, until
+from worlds import in_one_of_each
 
 from effactor import (
     Actor,
@@ -402,6 +403,35 @@ async def test_the_start_of_a_handler_that_fails_does_not_happen() -> None:
             await system.ask(SENDER, Act(lambda: free_start(hold())))
         await asyncio.sleep(60)
         assert await durable.runs() == []
+
+
+@simulated
+async def test_an_actor_on_a_host_has_its_reminders_stored_at_home() -> None:
+    async with ActorSystem() as system, Durable(system, BANK, [expire], actors=[Seat]) as durable:
+        seat = await system.spawn(Seat, "a1", dispatcher="process")
+        await seat.ask("hold")
+        await asyncio.sleep(60)
+        assert (await durable.status("expiry")).state == "succeeded"
+
+
+@in_one_of_each
+async def test_a_handler_in_a_thread_sends_only_with_its_commit(
+    system: ActorSystem, with_store: Callable[[ActorSystem], None]
+) -> None:
+    def send(text: str) -> None:
+        inbox.tell_threadsafe(text)
+        if text == "declined":
+            raise DeclinedError
+
+    with_store(system)
+    got = await receiver(system)
+    inbox = await system.get_actor("/inbox")
+    sender = await system.spawn(Sender, "sender", dispatcher="thread")
+    with pytest.raises(DeclinedError):
+        await sender.ask(Act(partial(send, "declined")))
+    await sender.ask(Act(partial(send, "stored")))
+    await delivered(system)
+    assert got == ["stored"]
 
 
 @pytest.mark.parametrize("when", ["before it is entered", "after it was left"])

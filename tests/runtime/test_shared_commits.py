@@ -30,9 +30,13 @@ if TYPE_CHECKING:
 LIVE_WORLDS = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in WORLDS[0:3:2]]
 
 
+@pytest.fixture(autouse=True)
+def _share_without_a_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shared_commits, "_LONGEST_SHARING", 1e9)
+
+
 @pytest.fixture(params=LIVE_WORLDS)
-def world(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> World:
-    monkeypatch.setattr(shared_commits, "_LONGEST_SHARING", 1e9)  # a fake clock jumps
+def world(request: pytest.FixtureRequest) -> World:
     one: World = request.param
     return one
 
@@ -212,18 +216,31 @@ async def test_a_message_that_is_stashed_again_and_again_is_stored_once(
     assert HeldReply not in wrapped  # or the replies would nest without limit
 
 
-async def test_a_stop_among_them_comes_after_the_commit(
-    system: ActorSystem, tmp_path: Path
-) -> None:
-    desk = await desk_in(system, tmp_path)
+async def stop_during_the_commit(desk: Desk) -> list[asyncio.Future[Any]]:
     desk.may_commit.clear()
     replies = desk.ask("a", "b", Add("x", lambda _: asyncio.Event().wait()), "y")
     await desk.has_begun.wait()
     await desk.ref.stop("now")
     await let_all_run()
+    return replies
+
+
+async def test_a_stop_does_not_cancel_the_commit_of_earlier_messages(tmp_path: Path) -> None:
+    async with ActorSystem() as system:
+        desk = await desk_in(system, tmp_path)
+        replies = await stop_during_the_commit(desk)
+        desk.may_commit.set()
+        assert await outcomes(replies) == ["a", "ab", ActorStopped, ActorStopped]
+        assert await system.ask(virtual(Notes, "n"), Add("")) == "ab"
+
+
+async def test_a_stop_that_cannot_wait_for_the_commit_does_not_deny_the_delivery(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    desk = await desk_in(system, tmp_path)
+    errors = await asyncio.gather(*await stop_during_the_commit(desk), return_exceptions=True)
     desk.may_commit.set()
-    assert await outcomes(replies) == ["a", "ab", ActorStopped, ActorStopped]
-    assert await system.ask(virtual(Notes, "n"), Add("")) == "ab"
+    assert [error.delivered for error in errors] == [True, True, True, False]
 
 
 # ---------------------------------------------------------------- a commit that fails

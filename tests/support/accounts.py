@@ -1,9 +1,8 @@
-"""Persistent actors that send, for tests of the outbox. As a script, a process to be killed."""
+"""Persistent actors that send, for tests of the outbox."""
 
 from __future__ import annotations
 
 import asyncio
-import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -64,6 +63,8 @@ class Account(Actor[Transfer | Credit | Statement], persistent="account"):
 
 
 async def hang_in_third_credit(store: str) -> None:
+    """Be a process that is to be killed."""
+
     async def hang(cents: int) -> None:
         if cents == 3:
             print("hangs", flush=True)  # noqa: T201 - for the test that kills it
@@ -74,9 +75,3 @@ async def hang_in_third_credit(store: str) -> None:
     async with ActorSystem(store=store) as system:
         await system.ask(virtual(Account, "ada"), Transfer("bob", (1, 2, 3, 4)))
         await asyncio.sleep(100)
-
-
-if __name__ == "__main__":
-    import accounts  # stored values name the module of their class
-
-    asyncio.run(accounts.hang_in_third_credit(sys.argv[1]))

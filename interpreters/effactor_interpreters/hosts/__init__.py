@@ -7,5 +7,6 @@ system that spawned it, its *home*. Only its object is on a host.
 * `host`: the host's end.
 * `messages`: messages, streamed replies and refs between the two ends. They travel as `calls`,
   whose values `pickling` turns into bytes.
+* `persistent_sends`: brings what a persistent actor sends to its outbox at home.
 * `engine_interface`: what an engine implements. The engines are `processes` and `ray`.
 """

@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._ref import HowToStop
+    from effactor_interpreters.hosts.persistent_sends import SendsFromHost
 
 # An envelope is rebuilt from the fields of the original.
 # pyright: reportPrivateUsage=false
@@ -97,7 +98,11 @@ class MessageLink(CallLink):
         raise NotImplementedError
 
     def forward(
-        self, end: Callable[[Outcome, Any], object], envelope: MessageEnvelope, *what: Any
+        self,
+        end: Callable[[Outcome, Any], object],
+        envelope: MessageEnvelope,
+        *what: Any,
+        sends: SendsFromHost | None = None,
     ) -> Callable[..., None]:
         """Make a call with a message and its envelope. The result cancels it."""
         system, stream, trail = self.system, envelope.stream, envelope.trail
@@ -124,7 +129,7 @@ class MessageLink(CallLink):
             "has_span": envelope.is_handled,  # by a proxy
             "is_traced": system.carrier.tracer is not None,
         }
-        number = self.call(PendingCall(end, (stream, relay), envelope), *what, about)
+        number = self.call(PendingCall(end, (stream, relay, sends), envelope), *what, about)
 
         def cancel(*, interrupts: bool) -> None:
             if number in self.calls:

@@ -1,7 +1,7 @@
 """The home's end: `ActorProxy`, the actor at home, and `Placement`, the hosts of one dispatcher.
 
 A proxy forwards each hook and message to the object on a host, and waits. So restarts, pools,
-middleware, and virtual and persistent actors need no code for hosts.
+middleware, and virtual and persistent actors need almost no code for hosts.
 
 Invariants:
 
@@ -28,6 +28,7 @@ from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unh
 from effactor_interpreters.fibers.context_propagation import using
 from effactor_interpreters.hosts.calls import keep
 from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
+from effactor_interpreters.hosts.persistent_sends import SendsFromHost
 from effactor_interpreters.runtime.actors.finding import receiver
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
@@ -324,15 +325,18 @@ class ActorProxy(Actor[Any]):
         cell, handling = self._own, _RemoteHandler(loop=self._own.system.loop)
         outcome: Outcome = "lost"
         value: Any = None
+        from_host = SendsFromHost()
         if self.link is not None:
             path = cell.ref.path
             handling.interrupt = self.link.forward(
-                partial(keep, handling), envelope, "handle", path, message
+                partial(keep, handling), envelope, "handle", path, message, sends=from_host
             )
             outcome, value = await handling
         if outcome == "value" and not (
             handling.is_cancelled and envelope.stream and envelope.stream.closed
         ):
+            for send in from_host.sends:
+                await cell.finish(send())
             return value
         cause = value.cause if type(value) is HandlerFailed else value
         if handling.is_cancelled and isinstance(

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, cast
 from effactor_interpreters.runtime.handling.driver import BATCH, batch
 from effactor_interpreters.runtime.persistence.shared_commit import HeldReply
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.replies import handler_ended
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
@@ -79,8 +80,14 @@ def _handle_together(
             yield from batch(cell, unstored)
     finally:
         persistence.shared = None
-        for envelope in (*unstored, *shared.take_unstored()):
+        for envelope in unstored:
             cell.refuse(envelope)
+        # These are left only if the driver is closed during their commit, which may yet succeed.
+        for envelope in shared.take_unstored():
+            why = "has stopped before it has learned whether the message is stored"
+            if envelope.reply is None:
+                cell.system.dead_letter(envelope.message, cell.full_path, why)
+            handler_ended(cell, envelope.message, envelope.reply, why)
 
 
 def _handle_while_first(

@@ -1,0 +1,84 @@
+"""What the handler of a persistent actor sends on a host. Its outbox is at home.
+
+The host sends nothing itself. It passes each send home as an item of the handler's call, and the
+proxy repeats them all when the handler has returned, and so before the commit.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
+
+from typing_extensions import override
+
+from effactor import free_start, free_tell
+from effactor.actors._envelope import Middleware
+from effactor.topics import free_publish
+from effactor_interpreters.runtime.state.held_sends import holding
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.actors._envelope import MiddlewareContext, Next, SendOptions
+    from effactor.programs._program import AnyProgram
+    from effactor.topics._topic import Key, Topic
+    from effactor_interpreters.hosts.calls import CallLink
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.system import System
+
+Send: TypeAlias = "Callable[[], AnyProgram]"
+"""Makes the program that tells, publishes or starts."""
+
+_OUTLET: Final = 2  # the position of `SendsFromHost` in the outlets of a call
+
+
+@final
+class SendsFromHost:
+    """The home's end: an outlet that keeps the sends of one handler."""
+
+    def __init__(self) -> None:
+        self.sends: list[Send] = []
+
+    def push(self, send: Send) -> None:
+        """Keep a send."""
+        self.sends.append(send)
+
+
+@final
+class PassSendsHome(Middleware):
+    """The host's end: the middleware of the object of a persistent actor."""
+
+    def __init__(self, link: CallLink) -> None:
+        self._link = link
+
+    @override
+    async def on_receive(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
+        envelope = cast("MessageEnvelope", ctx)  # the runtime passes nothing else
+        if not envelope.call:  # it has not come from home, so no commit follows
+            return await next_fn(ctx, message)
+        with holding(_SendsOfCall(self._link, envelope)):
+            return await next_fn(ctx, message)
+
+
+@final
+class _SendsOfCall:
+    """A `SendCollector`. Each method raises `TypeError` for what cannot be copied."""
+
+    def __init__(self, link: CallLink, envelope: MessageEnvelope) -> None:
+        self.sender: Cell = envelope.cell
+        self.is_open: bool = True
+        self._link = link
+        self._call = envelope.call
+
+    def tell(self, receiver: Cell, message: object, options: SendOptions | None) -> None:
+        self._pass_home(partial(free_tell, receiver.ref, message, options=options))
+
+    def publish(self, system: System, topic: Topic[Any], message: object, key: Key | None) -> None:
+        self._pass_home(partial(free_publish, topic, message, key=key))
+
+    def start(self, run: str, call: AnyProgram, as_task: Callable[[], None]) -> None:
+        self._pass_home(partial(free_start, call, id=run))
+
+    def _pass_home(self, send: Send) -> None:
+        self._link.put("item", self._call, (_OUTLET, send))
