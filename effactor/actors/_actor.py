@@ -196,8 +196,10 @@ class Actor(Generic[M_contra]):
     `save_state`, `load_state`, a name or a virtual id, and `ActorSystem(store=...)`. The state, the
     reply and the id of each message are stored in one transaction before the reply leaves. A
     repeated id gets the first reply or declared failure. A handler that raises or is cancelled
-    changes no state. `on_started` sees the stored state. The state is stored under `"card"` and the
-    name of the actor, so the class may be moved or renamed. Subclasses inherit the option.
+    changes no state. What a handler tells, publishes or starts is stored in the same transaction,
+    and delivered afterwards, at least once. `on_started` sees the stored state. The state is stored
+    under `"card"` and the name of the actor, so the class may be moved or renamed. Subclasses
+    inherit the option.
     """
 
     # The runtime sets it after construction, so subclasses need not call

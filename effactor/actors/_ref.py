@@ -254,7 +254,8 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """Send a message without waiting for a reply: `await ref.tell(message)`.
 
         It returns when the message is in the mailbox. A message to an actor that has already
-        stopped is a dead letter, not an error.
+        stopped is a dead letter, not an error. In the handler of a persistent actor it returns at
+        once, and the message leaves after the handler's commit, at least once.
 
         Args:
             message: The message.

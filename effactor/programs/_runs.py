@@ -103,6 +103,8 @@ def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[
 
     A durable run starts a durable run, which outlives it. Under `run_free`, the new run is a task
     of the system: its failure is logged, and the shutdown interrupts it. A dry run only lists it.
+    In the handler of a persistent actor, in a system with a `Durable`, it starts a durable run
+    exactly if the handler's state is stored.
 
     Args:
         call: A call of a function with `@program`. In a durable run, that is one of the `programs`.

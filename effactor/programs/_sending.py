@@ -169,7 +169,8 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
     Returns:
         A program that returns None when the message is in the mailbox. If the mailbox is full, the
         program waits or raises `MailboxFull`, depending on the mailbox. `.refine(MailboxFull)`
-        turns this defect into a failure.
+        turns this defect into a failure. In the handler of a persistent actor it returns at once,
+        and the message leaves after the handler's commit, at least once.
     """
     a_ref("free_tell", ref)
     if options is not None:

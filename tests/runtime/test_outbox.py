@@ -32,7 +32,15 @@ from effactor import (
     virtual,
 )
 from effactor.errors import StoreFailed, Unencodable
-from effactor.interpreters import Durable, MemoryBroker, Simulation, crash_sweep, simulate
+from effactor.interpreters import (
+    Durable,
+    MemoryBroker,
+    RedisBroker,
+    RedisModel,
+    Simulation,
+    crash_sweep,
+    simulate,
+)
 from effactor.programs import stash
 from effactor.topics import free_publish, free_subscribe, topic
 from effactor_interpreters.runtime.outbox import channel_delivery, courier
@@ -618,7 +626,64 @@ async def test_entries_wait_for_a_process_that_has_their_receiver(
     assert got == ["a", "b"]
 
 
+@simulated
+async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() -> None:
+    server = RedisModel()
+    async with ActorSystem(store=BANK, broker=RedisBroker(server)) as listener:
+        got = await receiver(listener)
+        await listener.run_free(free_subscribe(NEWS, INBOX))
+        broker: Any = RedisBroker(server)
+        broker.publish = lambda *_: asyncio.Event().wait()
+        async with ActorSystem(store="other.db", broker=broker) as system:
+            await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
+        async with ActorSystem(store="other.db", broker=RedisBroker(server)) as system:
+            await delivered(system)
+        await asyncio.sleep(1)
+    assert got == ["a"]
+
+
+@simulated
+async def test_a_message_for_another_process_waits_until_that_is_there() -> None:
+    server = RedisModel()
+    address: ActorRef[Any] = ActorRef[Any].at("redis://localhost/shop/inbox")
+    async with ActorSystem(store=BANK, broker=RedisBroker(server)) as system:
+        await system.ask(SENDER, tells("a", "b", to=address))
+        await asyncio.sleep(20)
+        [first, _second] = await entries(system)
+        async with ActorSystem("shop", broker=RedisBroker(server)) as shop:
+            got = await receiver(shop)
+            await delivered(system)
+    assert first.error
+    assert first.attempts == 0
+    assert got == ["a", "b"]
+
+
 # ---------------------------------------------------------------- the operator
+
+
+@simulated
+async def test_a_message_whose_class_was_renamed_is_set_aside_and_can_be_retried() -> None:
+    await leave_entries(Credit(5))
+    rename = "UPDATE effactor_outbox SET body = replace(body, 'Credit', 'OldCredit')"
+    async with ActorSystem(store=BANK) as system:
+        await store_of(system).database.write(partial(execute, rename))
+        await receiver(system)
+        await asyncio.sleep(600)
+        [entry] = await entries(system)
+        await store_of(system).database.write(partial(outbox.retry, [], 0))
+    async with ActorSystem(store=BANK, renames={"accounts.OldCredit": Credit}) as system:
+        got = await receiver(system)
+        await delivered(system)
+    assert "OldCredit" in entry.error
+    assert got == [Credit(5)]
+
+
+@simulated
+async def test_discarding_the_entries_of_a_receiver_that_is_gone_ends_their_channel() -> None:
+    await leave_entries("a", id="gone")
+    async with ActorSystem(store=BANK) as system:
+        await store_of(system).database.write(partial(outbox.discard, ["gone"]))
+        await delivered(system)
 
 
 async def set_aside_bad(system: ActorSystem) -> tuple[list[Any], list[None]]:
