@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import on_engines
-from lives import DAY, Engine, as_main, engine_of, events_of, process, simulated, until
+from lives import DAY, BusyError, Engine, as_main, engine_of, events_of, process, simulated, until
 
 from effactor import (
     Do,
@@ -24,7 +24,14 @@ from effactor import (
 from effactor.coordination import Limit
 from effactor.programs import Again, free_cron
 from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.run_steps import StartRun, TakePermit, default_id, permit_signal
+from effactor_interpreters.durable.run_steps import (
+    CancelRun,
+    StartRun,
+    TakePermit,
+    default_id,
+    permit_signal,
+)
+from effactor_interpreters.durable.sql import journal
 from effactor_interpreters.durable.sql.ownership import LostRun, Ownership
 from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.storage.transactions import execute
@@ -187,6 +194,66 @@ async def test_a_step_that_is_repeated_with_its_key_has_one_effect(engine: Engin
 
 
 @simulated
+async def test_a_repeated_take_keeps_its_ticket_although_its_size_is_refused_by_now() -> None:
+    def request(key: str, size: int, process: str) -> permits.PermitRequest:
+        return permits.PermitRequest(Limit("door", size), "r", key, process, 0.0)
+
+    def scenario() -> Transaction[permits.TicketOutcome]:
+        yield from permits.take(request("repeated", 1, "crashed"))
+        yield from permits.take(request("other", 2, "next"))
+        return (yield from permits.take(request("repeated", 1, "next")))
+
+    async with process() as durable:
+        assert (await engine_of(durable).database.write(scenario)).usable_at == 0.0
+
+
+@program
+def failing() -> Do[None]:
+    yield from free_signal("go")
+    raise BusyError
+
+
+async def start_child_that_fails(durable: Durable, ownership: Ownership) -> None:
+    child: Any = failing()
+    await perform(durable, StartRun(child, "child", is_awaited=True), "start", ownership)
+    await durable.signal("child", "go")
+    with pytest.raises(BusyError):
+        await durable.result("child")
+
+
+@on_engines("simulated", "postgres")
+async def test_prune_keeps_a_child_whose_start_its_parent_may_repeat(engine: Engine) -> None:
+    async with engine.process(waiting, failing) as durable:
+        await start_child_that_fails(durable, await ownership_of_waiting_run(durable))
+        assert await durable.prune(0) == 0
+
+
+@simulated
+async def test_a_late_cancellation_by_its_parent_spares_a_child_that_was_restarted() -> None:
+    async with process(waiting, failing) as durable:
+        ownership = await ownership_of_waiting_run(durable)
+        await start_child_that_fails(durable, ownership)
+    async with process(waiting) as durable:  # which cannot continue the child
+        await durable.restart("child")
+        await asyncio.sleep(1)
+        [row] = await rows_of(durable, "SELECT id, owner, epoch FROM effactor_runs WHERE id = 'r'")
+        await perform(durable, CancelRun("child"), "cancel", Ownership(*row))
+        assert await engine_of(durable).inbox("child") == []
+
+
+@simulated
+async def test_a_commit_that_arrives_after_an_again_is_not_stored() -> None:
+    async with process(waiting) as durable:
+        ownership = await ownership_of_waiting_run(durable)
+        [start] = await events_of(durable)
+        late = journal.RunUpdate(ownership, 0, [start._replace(number=1)], "[]", [], 0, None)
+        database = engine_of(durable).database
+        await database.write(partial(execute, "UPDATE effactor_runs SET generation = 1"))
+        with pytest.raises(LostRun):
+            await database.write(partial(journal.append_one, late))
+
+
+@simulated
 async def test_a_permit_that_is_returned_twice_serves_one_ticket() -> None:
     def request(key: str) -> permits.PermitRequest:
         return permits.PermitRequest(Limit("door", 1), "r", key, "process", 0.0)
@@ -288,3 +355,11 @@ async def test_after_a_downtime_a_schedule_fires_once() -> None:
         await asyncio.sleep(DAY)
         reports = await durable.runs(prefix="report/")
     assert [run.id for run in reports] == ["report/01", "report/02", "report/05"]
+
+
+@simulated
+async def test_prune_deletes_the_jobs_of_a_schedule_that_never_ends() -> None:
+    async with process(nightly, report) as durable:
+        await durable.start(nightly(), id="nightly")
+        await asyncio.sleep(3 * DAY)
+        assert await durable.prune(DAY) == 2

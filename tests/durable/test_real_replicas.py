@@ -113,11 +113,16 @@ async def test_sigterm_lets_the_step_in_flight_end_and_hands_the_run_over_before
     assert performers(cluster, "second") == [survivor.pid]
 
 
+@pytest.mark.parametrize(
+    "last_request",
+    [outcome_of("only"), "UPDATE effactor_runs SET state = $2"],
+    ids=["between two statements", "while it prepares one"],
+)
 async def test_a_replica_that_is_paused_inside_of_a_transaction_does_not_keep_its_run_locked(
-    cluster: Cluster,
+    cluster: Cluster, last_request: str
 ) -> None:
     victim = await cluster.start(SHORT_LEASE)
-    end_of_run = victim.network.hold_answer(outcome_of("only"))
+    end_of_run = victim.network.hold_answer(last_request)
     cluster.notes.open_gates("only")
     await cluster.client.start(through("only"), id="run")
     await until(end_of_run.is_held.is_set)

@@ -9,12 +9,37 @@ import asyncio
 import time
 from contextlib import suppress
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, as_main, engine_of, events_of, outsider, process, simulated, slow
+from lives import (
+    DAY,
+    Book,
+    Note,
+    Read,
+    as_main,
+    engine_of,
+    events_of,
+    outsider,
+    process,
+    simulated,
+    slow,
+    until,
+)
 
-from effactor import Do, free_call, free_signal, free_sleep, gather, program, pure, race
+from effactor import (
+    ActorSystem,
+    Do,
+    free_call,
+    free_signal,
+    free_sleep,
+    gather,
+    program,
+    pure,
+    race,
+    virtual,
+)
 from effactor.errors import RunStuck
 from effactor.programs import Again, every, step_key
 from effactor_interpreters.durable.sql import replica
@@ -31,6 +56,12 @@ SERVER = "postgresql://db/shop"
 
 def in_memory(durable: Durable) -> list[str]:
     return [machine.run for machine in engine_of(durable).machines()]
+
+
+def lease_of(durable: Durable) -> Any:
+    present = engine_of(durable).replica
+    assert present is not None
+    return present.lease
 
 
 async def sql(durable: Durable, statement: str) -> list[tuple[Any, ...]]:
@@ -122,6 +153,60 @@ async def test_a_replica_holds_few_runs_and_the_others_wait_for_room(
         assert len(await durable.runs("succeeded")) == 10
 
 
+@pytest.mark.parametrize("has_step", [False, True], ids=["evicted", "in memory"])
+async def test_a_timer_fires_when_a_jump_of_the_clock_has_made_it_overdue(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_step: bool
+) -> None:
+    monkeypatch.setattr(replica, "_IDLE_SECONDS", 0)
+    other = free_call(slow, "done", DAY) if has_step else free_signal("go")
+    main = as_main(race(free_sleep(DAY / 2), other))
+    async with process(main, path=tmp_path / "shop.db") as durable:
+        engine_of(durable).database.poll_interval = 0.01
+
+        async def has_settled() -> bool:
+            status = await durable.status("r")
+            return bool(status.waits) and bool(in_memory(durable)) == has_step
+
+        async def has_ended() -> bool:
+            return (await durable.status("r")).state == "succeeded"
+
+        await durable.start(main(), id="r")
+        await until(has_settled)
+        await asyncio.sleep(0.05)  # until the driver waits; if it does not yet, the test passes
+        monkeypatch.setattr(replica.Replica, "now", lambda _: time.time() + DAY)
+        await until(has_ended)
+
+
+@pytest.mark.parametrize("wait", [free_signal("go"), free_sleep(9 * DAY)], ids=["signal", "timer"])
+async def test_an_evicted_run_is_replayed_once_a_day(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, wait: Any
+) -> None:
+    monkeypatch.setattr(replica, "_IDLE_SECONDS", 0)
+    main = as_main(wait)
+    async with process(main, path=tmp_path / "shop.db") as durable:
+        await durable.start(main(), id="r")
+        await until(lambda: not in_memory(durable))
+        [(wake,)] = await sql(durable, "SELECT wake FROM effactor_runs")
+        assert wake == pytest.approx(time.time() + DAY, abs=600)
+
+
+async def test_a_replica_that_cannot_claim_says_so_once_and_continues_later(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    file = tmp_path / "shop.db"
+    main = as_main(pure("done"))
+    async with process(main, path=file) as durable, outsider(main, path=file) as web:
+        refuse = "BEFORE UPDATE OF owner ON effactor_runs BEGIN SELECT RAISE(FAIL, 'no room'); END"
+        await sql(durable, f"CREATE TRIGGER refusal {refuse}")
+        engine_of(durable).database.poll_interval = 0.01
+        await web.start(main(), id="r")
+        await until(lambda: "no room" in caplog.text)
+        await asyncio.sleep(0.05)
+        await sql(durable, "DROP TRIGGER refusal")
+        assert await durable.result("r") == "done"
+    assert caplog.text.count("this replica claims no runs") == 1
+
+
 # ------------------------------------------------------------ several replicas
 
 
@@ -158,6 +243,43 @@ async def test_a_replaced_owner_stores_nothing(rest: Any) -> None:
         await asyncio.sleep(20)
         assert await events_of(durable) == before
         assert in_memory(durable) == []
+
+
+@simulated
+async def test_no_step_begins_under_a_lease_whose_time_is_up() -> None:
+    def name_of_lease() -> str:
+        name: str = lease_of(durable).name
+        return name
+
+    def suspend_machine() -> None:
+        lease_of(durable)._end_by_time_of_day = 0.0
+
+    main = as_main(free_call(suspend_machine).then(free_call(name_of_lease)))
+    async with process(main, path=SERVER) as durable:
+        first_name = name_of_lease()
+        assert await durable.run(main(), id="r") != first_name
+
+
+@pytest.mark.parametrize("safeguard", ["row of the lease", "own clock"])
+@simulated
+async def test_an_actor_stores_no_step_of_a_replica_that_has_been_replaced(safeguard: str) -> None:
+    book = virtual(Book, "ada")
+    main = as_main(book.free_ask(Note("charge", seconds=3)))
+    store = "books.db" if safeguard == "own clock" else SERVER
+    async with process(main, path=SERVER, store=store) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        # Another replica has taken over, and has ended the run. This one has not noticed.
+        await sql(
+            durable, "UPDATE effactor_runs SET state = 'cancelled', owner = NULL, wake = NULL"
+        )
+        if safeguard == "own clock":
+            lease_of(durable)._end_by_time_of_day = 0.0
+        else:
+            await sql(durable, "DELETE FROM effactor_replicas")
+        await asyncio.sleep(10)
+    async with ActorSystem(store=store) as system:
+        assert await system.ask(book, Read()) == []
 
 
 def versions() -> tuple[Callable[[], Any], Callable[[], Any]]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import on_engines
-from lives import BusyError, Engine, as_main, process, simulated, until
+from lives import BusyError, Engine, as_main, events_of, process, simulated, until
 
 from effactor import Do, free_call, free_run, free_signal, free_sleep, gather, program
 from effactor.coordination import Limit
@@ -63,6 +63,18 @@ async def test_children_that_the_failure_has_cancelled_begin_anew_only_with_at()
         [event] = re.findall(r"has failed at event (\d+)", str(refusal.value))
         await durable.restart("r", at=int(event))
         assert list(await durable.result("r")) == ["a", "b"]
+    assert DONE == ["b", "a"]
+
+
+@simulated
+async def test_a_child_that_was_starting_at_the_failure_begins_anew_although_it_has_an_id() -> None:
+    main = as_main(gather([free_call(work, "b"), free_run(job("a", 60), id="a")]))
+    async with process(main, job) as durable:
+        await run_until_it_fails(durable, main, "b")
+        events = await events_of(durable)
+        [failure] = [event.number for event in events if event.what == "call work('b')"]
+        await durable.restart("r", at=failure)
+        assert list(await durable.result("r")) == ["b", "a"]
     assert DONE == ["b", "a"]
 
 

@@ -27,6 +27,7 @@ UNANSWERED: Final = "unanswered"  # an ask that has failed, but may have had its
 EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
 PERMIT_SIGNAL: Final = f"{RESERVED_PREFIX}permit\t"
 PERMIT_STEP: Final = "permit: "
+CHILD_VERB: Final = "run"  # the first word in the name of a step that starts a child
 BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticket is gone
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode

@@ -170,6 +170,7 @@ _ADD_TICKET: Final = """
     INSERT INTO effactor_tickets (ticket, limit_name, run, taken, usable_at)
     VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING RETURNING ticket, usable_at
 """
+_FIND_TICKET: Final = "SELECT ticket, usable_at FROM effactor_tickets WHERE ticket = $1"
 _FIRST_IN_LINE: Final = """
     SELECT run, ticket FROM effactor_tickets WHERE limit_name = $1 AND usable_at IS NULL
     ORDER BY n LIMIT $2
@@ -215,7 +216,9 @@ def change(
     accepted: list[PermitRequest] = []
     conflicts: dict[str, Limit] = {}
     for request in takes:
-        if row.adopt(request, has_new_tickets=bool(accepted)):
+        fits = row.adopt(request, has_new_tickets=bool(accepted))
+        # A repeated step keeps its ticket: after a refusal, nobody would return that.
+        if fits or (yield from execute(_FIND_TICKET, request.key)):
             accepted.append(request)
         else:
             conflicts[request.key] = Limit(request.limit.name, row.size, per=row.per)
@@ -323,8 +326,8 @@ def _add(row: _LimitRow, requests: list[PermitRequest]) -> Transaction[dict[str,
             usable_at[ticket] = _AT_ONCE
             row.holding += 1
     repeated = [(request.key,) for request in requests if request.key not in usable_at]
-    find = "SELECT ticket, usable_at FROM effactor_tickets WHERE ticket = $1"
-    return usable_at | {found[0]: found[1] for found in (yield from execute_many(find, repeated))}
+    earlier = yield from execute_many(_FIND_TICKET, repeated)
+    return usable_at | {found[0]: found[1] for found in earlier}
 
 
 def _remove(row: _LimitRow, was_used: dict[str, bool], now: float) -> Transaction[None]:

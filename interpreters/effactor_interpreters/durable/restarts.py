@@ -16,6 +16,8 @@ Invariants:
   steps of a limit do not count, as they undo nothing.
 * Nothing waits for what is gone. A child whose exit is cut off begins anew, unless it has
   succeeded, and so does a ticket that had no permit at the cut.
+* The start of a child that was in flight at the failure is not repeated, also with `at`: the exit
+  decides, as for its siblings. A second start would find its id taken, and fail the run.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ from effactor._quoting import quoted
 from effactor.errors import Failed, HandlerFailed
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
+    CHILD_VERB,
     EXIT_SIGNAL,
     PERMIT_SIGNAL,
     PERMIT_STEP,
@@ -194,9 +197,11 @@ def plan_restart(
         # The ticket of such a step was returned when the run failed, so its outcome is void.
         is_of_limit = is_outcome and _is_of_limit(kept[begun_at[event.key]].begun[event.key])
         has_succeeded = is_outcome and event.detail == SUCCEEDED and not is_of_limit
+        is_of_child = is_outcome and _is_of_child(kept[begun_at[event.key]].begun[event.key])
+        is_late_start = is_of_child and event.number > failure.number
         if event.kind == "signal":
             added += _delivered_again(event)
-        elif has_succeeded and at is None:
+        elif has_succeeded and (at is None or is_late_start):
             added.append(event)
         elif is_outcome and event.detail != UNANSWERED:
             number = begun_at[event.key]
@@ -223,6 +228,10 @@ def _steps_in(reactions: Sequence[Reaction]) -> list[JournalEntry]:
 
 def _is_of_limit(step: JournalEntry) -> bool:
     return step.name.startswith(PERMIT_STEP)
+
+
+def _is_of_child(step: JournalEntry) -> bool:
+    return step.name.partition(" ")[0] == CHILD_VERB
 
 
 def _delivered_again(signal: JournalEvent) -> list[JournalEvent]:

@@ -62,7 +62,7 @@ from effactor.coordination._limit import Limit
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._runs import text_of_call
-from effactor_interpreters.durable.events import EXIT_SIGNAL, PERMIT_SIGNAL, PERMIT_STEP
+from effactor_interpreters.durable.events import CHILD_VERB, EXIT_SIGNAL, PERMIT_SIGNAL, PERMIT_STEP
 from effactor_interpreters.durable.performer import StepOutcome, StepStuck
 from effactor_interpreters.durable.steps import Identity, identify_program
 
@@ -150,7 +150,7 @@ class ReturnPermit(PermitStep):
 
 
 def _identify_start(start: StartRun, values: Values) -> Identity:
-    call = identify_program("run" if start.is_awaited else "start", start.call, values)
+    call = identify_program(CHILD_VERB if start.is_awaited else "start", start.call, values)
     return Identity(call.name, [call.arguments, start.id])
 
 

@@ -2,7 +2,9 @@
 
 Invariants:
 
-* A process that is paused inside of a transaction loses its locks after `idle_timeout`.
+* A process that is paused inside of a transaction loses its locks after `idle_timeout`. The server
+  sees to that between two statements. Inside of one it has no such timeout, and asyncpg waits there
+  whenever it prepares a statement. So each process also ends the stalled transactions of others.
 * A transaction is repeated only if it has stored nothing, or if its caller allows that.
 * A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and `close` hardly at all.
 * Only asyncpg gets the URL. Texts have its host and database, which a strict pattern has found: a
@@ -12,7 +14,9 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import math
 import re
+import time
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
@@ -60,6 +64,17 @@ _HAS_TABLES: Final = """
     WHERE tablename = 'effactor_format' AND schemaname = ANY(current_schemas(false))
 """
 
+# Only the statements of our own transactions begin with this comment, which has their idle timeout.
+_MARK: Final = "/* effactor {milliseconds:.0f} ms */"
+_END_STALLED: Final = r"""
+    SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+    WHERE usename = current_user AND datname = current_database()
+        AND state = 'active' AND wait_event IN ('ClientRead', 'ClientWrite')
+        AND clock_timestamp() - state_change
+            > substring(query FROM '^/\* effactor (\d+ ms) \*/')::interval
+"""
+_CHECKS_PER_IDLE_TIMEOUT: Final = 5
+
 _NO_SQLSTATE: Final = ""  # the error is of the network, not of the server
 _POOLER_ADVICE: Final = f"; behind a pooler, add {_OUR_OPTION}=off to the options in the URL"
 _ADVICE: Final = {
@@ -68,6 +83,7 @@ _ADVICE: Final = {
     "26000": _POOLER_ADVICE,
     "28P01": "; check the user and the password in the URL",
     "3D000": "; create it, or name another in the URL",
+    "3F000": "; create the schema of the search_path, and grant the user USAGE on it",
     "42501": "; grant the user CREATE on the schema, or all rights on the tables effactor_*",
     "42P05": _POOLER_ADVICE,
     "53100": "; free some space on the disk of the server",
@@ -159,6 +175,7 @@ class PostgresDatabase:
         self._notify_hints = NotifyHints(self, self._urgent_pool)
         self.hints: Hints = self._notify_hints
         self._identity: str | None = None  # of the tables, once they have been checked
+        self._stalls_checked = -math.inf  # on the monotonic clock
 
     async def start(self) -> None:
         """Connect, create the tables if they are missing, and check their format."""
@@ -216,8 +233,14 @@ class PostgresDatabase:
         """Run a transaction on a user's connection, as a part of the one that is open there.
 
         Raises:
-            ValueError: If the connection leads to other tables, where no replica would look.
+            ValueError: If the connection leads to other tables, where no replica would look. Also
+                if no transaction is open, because a later rollback would undo nothing.
         """
+        if not connection.is_in_transaction():
+            raise ValueError(
+                'connection has no open transaction; use it inside of "async with '
+                'connection.transaction()", and with SQLAlchemy after the first statement'
+            )
         if self._identity is None:
             await self._check_tables()
         try:
@@ -272,13 +295,17 @@ class PostgresDatabase:
             raise _DriverError(error) from None
         is_clean = False  # whether the connection can serve another transaction
         try:
+            await self._end_stalled_transactions(connection)
+            mark = ""
             if begins:
-                timeout = f"idle_in_transaction_session_timeout = {self.idle_timeout * 1000:.0f}"
+                milliseconds = self.idle_timeout * 1000
+                mark = _MARK.format(milliseconds=milliseconds)
+                timeout = f"idle_in_transaction_session_timeout = {milliseconds:.0f}"
                 await _command(
                     connection, f"BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL {timeout}"
                 )
             try:
-                result = await _run(connection, make(), commits_each=not begins)
+                result = await _run(connection, make(), mark=mark, commits_each=not begins)
             except _DriverError:
                 raise
             except Exception:
@@ -296,6 +323,18 @@ class PostgresDatabase:
             else:
                 pool.cut(connection)
 
+    async def _end_stalled_transactions(self, connection: AsyncpgConnection) -> None:
+        """Cut off those who are silent inside of a statement, unless that was done just now."""
+        now = time.monotonic()
+        if now - self._stalls_checked < self.idle_timeout / _CHECKS_PER_IDLE_TIMEOUT:
+            return
+        self._stalls_checked = now
+        try:
+            await _command(connection, _END_STALLED)
+        except _DriverError as error:
+            if error.is_passing:  # otherwise this user may not do it, and can work without
+                raise
+
 
 async def _command(connection: AsyncpgConnection, sql: str, *, is_commit: bool = False) -> None:
     try:
@@ -305,14 +344,18 @@ async def _command(connection: AsyncpgConnection, sql: str, *, is_commit: bool =
 
 
 async def _run(
-    connection: AsyncpgConnection, transaction: Transaction[A], *, commits_each: bool = False
+    connection: AsyncpgConnection,
+    transaction: Transaction[A],
+    *,
+    mark: str = "",
+    commits_each: bool = False,
 ) -> A:
-    """Run the statements of a transaction, and return its result."""
+    """Run the statements of a transaction, each after the *mark*, and return its result."""
     try:
         statement = next(transaction)
         while True:
             try:
-                rows = await _fetch(connection, statement)
+                rows = await _fetch(connection, statement, mark)
             except Exception as error:
                 raise _DriverError(error, is_commit=commits_each) from None
             statement = transaction.send(rows)
@@ -321,8 +364,8 @@ async def _run(
         return result
 
 
-async def _fetch(connection: AsyncpgConnection, statement: Statement) -> Sequence[Row]:
-    sql = for_postgres(statement.sql)
+async def _fetch(connection: AsyncpgConnection, statement: Statement, mark: str) -> Sequence[Row]:
+    sql = mark + for_postgres(statement.sql)
     if statement.more_values:
         all_values = [statement.values, *statement.more_values]
         return await connection.fetchmany(sql, all_values, timeout=STATEMENT_TIMEOUT)

@@ -51,6 +51,10 @@ class AsyncpgConnection(Protocol):
         """Begin a transaction, or a savepoint inside of one."""
         ...
 
+    def is_in_transaction(self) -> bool:
+        """Tell whether a transaction has begun."""
+        ...
+
     async def add_listener(self, channel: str, callback: Callable[..., None], /) -> None:
         """Call a function for each NOTIFY."""
 

@@ -48,6 +48,7 @@ class _Spelling(NamedTuple):
     sqlite: str
 
 
+_SERVER_TIME: Final = "extract(epoch FROM clock_timestamp())::float8"
 _SPELLINGS: Final = {
     "FOR_UPDATE": _Spelling("FOR UPDATE", ""),
     "FOR_SHARE": _Spelling("FOR SHARE", ""),
@@ -56,7 +57,9 @@ _SPELLINGS: Final = {
     "LOCK": _Spelling("pg_advisory_xact_lock(hashtext(%))", "%"),
     "IN": _Spelling("= ANY(%)", "IN (SELECT value FROM json_each(%))"),
     # The clock of leases. That of a file never ends, as its holder has the lock of the file.
-    "NOW": _Spelling("extract(epoch FROM clock_timestamp())::float8", "0"),
+    "NOW": _Spelling(_SERVER_TIME, "0"),
+    # A time that has come for all processes, even if the clock that has told it is ahead.
+    "AT_MOST_NOW": _Spelling(f"least(%::float8, {_SERVER_TIME})", "%"),
     # As the first statement: all later ones see the same commits.
     "ONE_MOMENT": _Spelling("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SELECT 1"),
     "SERIAL": _Spelling(

@@ -31,20 +31,28 @@ _PRUNED_AT_ONCE: Final = 200  # runs
 _INSERT_RUN: Final = """
     INSERT INTO effactor_runs
         (id, program, call, digest, state, started, state_changed, wake, owner)
-    VALUES ($1, $2, $3, $4, 'running', $5, $5, $5, $6)
+    VALUES ($1, $2, $3, $4, 'running', $5, $5, {AT_MOST_NOW $5}, $6)
     ON CONFLICT (id) DO NOTHING
     RETURNING id
 """
 _REOPEN_RUN: Final = """
     UPDATE effactor_runs SET state = 'running', reason = '', generation = generation + 1,
-        state_changed = $3, wake = $3
+        state_changed = $3, wake = {AT_MOST_NOW $3}
     WHERE id = $1 AND state = 'failed' AND generation = $2
     RETURNING 1
 """
+# A parent that may repeat the step that has started a run must find that run, or it starts twice.
 _DELETE_OLD_RUNS: Final = """
     WITH old AS MATERIALIZED (
-        SELECT id FROM effactor_runs
+        SELECT id FROM effactor_runs AS ended
         WHERE state IN ('succeeded', 'failed', 'cancelled') AND state_changed <= $1
+            AND NOT EXISTS (
+                SELECT 1 FROM effactor_children
+                JOIN effactor_runs AS starter ON starter.id = parent
+                JOIN effactor_events ON run = parent AND n = 0
+                WHERE child = ended.id AND starter.state IN ('running', 'stuck')
+                    AND at <= ended.started
+            )
         LIMIT $2 {SKIP_LOCKED}
     )
     DELETE FROM effactor_runs WHERE id IN (SELECT id FROM old) RETURNING id

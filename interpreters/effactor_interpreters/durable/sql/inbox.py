@@ -35,7 +35,8 @@ _COUNT_ITEM: Final = """
     UPDATE effactor_runs SET inbox_count = inbox_count + 1, refused_by = '',
         crashes = CASE WHEN $3 THEN crashes ELSE 0 END,
         strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
-        wake = CASE WHEN owner IS NOT NULL OR wake < $2 THEN wake ELSE $2 END
+        wake = CASE WHEN owner IS NOT NULL THEN wake
+            WHEN wake < {AT_MOST_NOW $2} THEN wake ELSE {AT_MOST_NOW $2} END
     WHERE id = $1 AND state IN ('running', 'stuck')
     RETURNING id, inbox_count
 """

@@ -285,7 +285,7 @@ def wake_up(run: str, now: float) -> Transaction[bool]:
     It is one statement, and returns whether there is something to claim now.
     """
     sql = """
-        UPDATE effactor_runs SET wake = $2
+        UPDATE effactor_runs SET wake = {AT_MOST_NOW $2}
         WHERE id = $1 AND state = 'running' AND owner IS NULL AND (wake IS NULL OR wake > $2)
         RETURNING 1
     """

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
@@ -189,11 +188,19 @@ class Replica:
     # ------------------------------------------------------------ finding work
 
     async def _poll_regularly(self) -> None:
+        has_failed = False
         with self._poller as poller:
             while True:
-                pause = RETRY_PAUSE
-                with suppress(StoreFailed):  # the runs and the lease report it
+                try:
                     pause = await self._poll()
+                except StoreFailed as error:
+                    # If no run is in memory, nothing else would say why all runs are late.
+                    if not has_failed:
+                        LOG.error("this replica claims no runs, and tries again: %s", error)
+                    has_failed = True
+                    pause = RETRY_PAUSE
+                else:
+                    has_failed = False
                 await poller.wait(pause)
 
     async def _poll(self) -> float:
