@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
-_PRUNED_AT_ONCE: Final = 200  # runs
+_PRUNED_AT_ONCE: Final = 200  # runs of each state
 
 _INSERT_RUN: Final = """
     INSERT INTO effactor_runs
@@ -42,10 +42,11 @@ _REOPEN_RUN: Final = """
     RETURNING 1
 """
 # A parent that may repeat the step that has started a run must find that run, or it starts twice.
+# One state and the order of the starts fit an index, so that young runs are not read.
 _DELETE_OLD_RUNS: Final = """
     WITH old AS MATERIALIZED (
         SELECT id FROM effactor_runs AS ended
-        WHERE state IN ('succeeded', 'failed', 'cancelled') AND state_changed <= $1
+        WHERE state = $3 AND started <= $1 AND state_changed <= $1
             AND NOT EXISTS (
                 SELECT 1 FROM effactor_children
                 JOIN effactor_runs AS starter ON starter.id = parent
@@ -53,7 +54,7 @@ _DELETE_OLD_RUNS: Final = """
                 WHERE child = ended.id AND starter.state IN ('running', 'stuck')
                     AND at <= ended.started
             )
-        LIMIT $2 {SKIP_LOCKED}
+        ORDER BY started LIMIT $2 {SKIP_LOCKED}
     )
     DELETE FROM effactor_runs WHERE id IN (SELECT id FROM old) RETURNING id
 """
@@ -132,7 +133,8 @@ def restart(run: str, plan: RestartPlan, generation: int, now: float) -> Transac
 
 def prune_some(before: float) -> Transaction[int]:
     """Delete some of the runs that had ended at this time; return their number."""
-    runs = [run for [run] in (yield from execute(_DELETE_OLD_RUNS, before, _PRUNED_AT_ONCE))]
+    limits = [(before, _PRUNED_AT_ONCE, state) for state in ("succeeded", "failed", "cancelled")]
+    runs = [run for [run] in (yield from execute_many(_DELETE_OLD_RUNS, limits))]
     if runs:
         yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_signal_keys WHERE run {IN $1}", runs)
