@@ -164,6 +164,7 @@ async def fill_the_disk(steps: int) -> None:
         except StoreFailed as error:
             return error
 
+    large: Any = "large" * 10**4
     _, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     async with owning() as (_, durable):
         resource.setrlimit(
@@ -171,8 +172,8 @@ async def fill_the_disk(steps: int) -> None:
             (Path(f"{FILE}-wal").stat().st_size + 10**5, most),  # noqa: ASYNC240
         )
         say(await outcome(durable.run(counting(steps), id="r")))
-        say(await outcome(durable.signal("r", "go", "large" * 10**4)))
-        say(await outcome(durable.start(waiting(), id="large" * 10**4)))
+        say(await outcome(durable.signal("r", "go", large)))
+        say(await outcome(durable.start(counting(large), id="large")))
         say((await durable.status("r")).state)
         while not Path("space").exists():  # noqa: ASYNC110, ASYNC240
             await asyncio.sleep(0.01)

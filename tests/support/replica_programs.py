@@ -112,12 +112,7 @@ class Add(Message[int]):
     pauses: bool = False
 
 
-@dataclass(frozen=True)
-class Reset(Message[None]):
-    pass
-
-
-class Tally(Actor[Add | Reset], persistent="tally"):
+class Tally(Actor[Add], persistent="tally"):
     total = 0
 
     @handler
@@ -127,10 +122,6 @@ class Tally(Actor[Add | Reset], persistent="tally"):
             CLOCKS.pause_process()
         self.total += message.amount
         return self.total
-
-    @handler
-    def reset(self, message: Reset) -> None:
-        self.total = 0
 
     @override
     def save_state(self) -> int:
@@ -176,7 +167,9 @@ def through(*gates: str) -> Do[int]:
 @program
 def charge_and_refund() -> Do[None, Any]:
     yield from race(add("card", 999, pauses=True), free_signal("refund"))
-    yield from free_ask(virtual(Tally, "card"), Reset(), timeout=ASK_TIMEOUT)
+    # Not at the card: its new version would stop the first attempt to store the late charge, and
+    # timing would decide about the second.
+    yield from add("refunds", 1)
 
 
 @program
