@@ -370,7 +370,7 @@ def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
 
 @pytest.mark.parametrize(("short", "long"), [("1w", "2w"), ("9.5d", "11d"), ("239h", "241h")])
 def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> None:
-    sql("UPDATE runs SET state_changed = state_changed - 10 * 86400")
+    sql("UPDATE runs SET started = started - 20 * 86400, state_changed = state_changed - 864000")
     for age in (long, "14401m", "864100s", "864100"):
         assert data(shop, f"prune shop.db --older-than {age}") == {"deleted": 0}
     assert lines(shop, f"prune shop.db --older-than {short}") == ["deleted runs: 2"]
