@@ -39,7 +39,7 @@ help:
 	@echo "make test-versions  run the tests of the core and the simulator on each version of Python"
 	@echo "make test-dist  build the wheel and the sdist, and try each in an empty environment"
 	@echo "make chaos   kill, pause and cut off real processes and a Redis server, for ten minutes"
-	@echo "make chaos-temporal  kill two workers of Temporal six times under 24 runs"
+	@echo "make chaos-temporal  kill two workers of Temporal six times under children, limits and reminders"
 	@echo "make chaos-postgres  kill, pause and cut off three replicas and Postgres, for ten minutes"
 	@echo "make temporal  get Temporal's development server for the tests"
 	@echo "make kafka   get Apache Kafka for the tests, through Maven"

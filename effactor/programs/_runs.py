@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Never, final, overload
+from typing import Any, Final, Never, final, overload
 
 from typing_extensions import override
 
@@ -13,6 +13,9 @@ from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
 from effactor.programs._typevars import A, E, E_co, F
+
+# Bytes. Temporal takes no more, and an index of Postgres takes about 2,700 for an id and a key.
+_LONGEST_ID: Final = 1000
 
 
 @final
@@ -93,7 +96,7 @@ def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[
 
     Raises:
         TypeError: If *call* is another kind of program.
-        ValueError: If *id* is empty or not printable.
+        ValueError: If *id* is empty, not printable, or longer than 1,000 bytes.
     """
     return RunChild(_a_call("free_run", call), _optional_id("free_run", id))
 
@@ -115,7 +118,7 @@ def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[
 
     Raises:
         TypeError: If *call* is another kind of program.
-        ValueError: If *id* is empty or not printable.
+        ValueError: If *id* is empty, not printable, or longer than 1,000 bytes.
     """
     return StartIndependent(_a_call("free_start", call), _optional_id("free_start", id))
 
@@ -154,9 +157,14 @@ def _a_call(where: str, call: object) -> Block[Any, Any, Any]:
 
 
 def _optional_id(where: str, run: str | None) -> str | None:
-    if run is None:
-        return None
+    return None if run is None else check_run_id(where, run)
+
+
+def check_run_id(where: str, run: str) -> str:
+    """Return the id of a run, or raise if some engine could not store it."""
     check_type(where, "id", run, str, "a string", "; write str(...)")
     if not run or not run.isprintable():
         raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}")
+    if len(run.encode()) > _LONGEST_ID:
+        raise ValueError(f"{where}: id must have at most {_LONGEST_ID} bytes, got {quoted(run)}")
     return run

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import also_under_run_free, on_every_engine
-from lives import DAY, BusyError, Engine, ticking, until
+from lives import DAY, BusyError, Engine, ticking, until, waits
 
 from effactor import (
     ActorSystem,
@@ -40,8 +40,6 @@ from effactor.programs import Again, free_cron, free_progress
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import Durable
-
 SEEN: list[str] = []
 DOOR = Limit("door", 1)
 
@@ -62,18 +60,6 @@ async def result_of(engine: Engine, main: Callable[[], Program[Any, Any]], *othe
             return await system.run_free(main())
     async with engine.process(main, *others) as durable:
         return await ticking(durable.run(main(), id=engine.id))
-
-
-async def waits(durable: Durable, run: str, text: str) -> None:
-    """Wait until a run exists, and waits for exactly this."""
-
-    async def is_waiting() -> bool:
-        try:
-            return text in (await durable.status(run)).waits
-        except LookupError:
-            return False
-
-    await until(is_waiting)
 
 
 # ---------------------------------------------------------------- children

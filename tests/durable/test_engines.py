@@ -1,6 +1,6 @@
 """The promises of durable runs as one suite for SQLite, Postgres and Temporal, in real time.
 
-`test_promises.py` has what needs virtual time. On Temporal each test also runs with a worker that
+`test_promises.py` has what needs virtual time. On Temporal most tests also run with a worker that
 forgets the run after each task, and the history of the run goes through the `Replayer`.
 """
 
@@ -68,14 +68,16 @@ class Backend(NamedTuple):
     url: str
 
 
-@pytest.fixture(
-    params=[
-        "sqlite",
-        pytest.param("postgres", marks=pytest.mark.slow),
-        pytest.param("temporal", marks=pytest.mark.slow),
-        pytest.param("uncached", marks=pytest.mark.slow),
-    ]
-)
+ENGINES = [
+    "sqlite",
+    pytest.param("postgres", marks=pytest.mark.slow),
+    pytest.param("temporal", marks=pytest.mark.slow),
+]
+# For a test of the client or of a step's activity, to which the cache of workflows does not matter.
+once_on_temporal = pytest.mark.parametrize("backend", ENGINES, indirect=True)
+
+
+@pytest.fixture(params=[*ENGINES, pytest.param("uncached", marks=pytest.mark.slow)])
 def backend(request: pytest.FixtureRequest) -> Backend:
     if request.param == "sqlite":
         return Backend("sqlite", url="")
@@ -158,6 +160,7 @@ def noting() -> Do[Any, Any]:
     return (yield from free_ask(BOOK, Read()))
 
 
+@once_on_temporal
 async def test_a_persistent_actor_changes_once_for_a_repeated_step(engine: Engine) -> None:
     async with engine.process(noting) as durable:
         await durable.start(noting(), id=engine.id)
@@ -330,6 +333,7 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
     assert await engine.finish(old) == ["a", "b"]
 
 
+@once_on_temporal
 async def test_a_step_in_flight_is_not_repeated_by_code_that_does_not_fit(engine: Engine) -> None:
     step = free_call(note_key, 1)
     old = as_main(step)
@@ -360,6 +364,7 @@ async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
     assert SEEN == []
 
 
+@once_on_temporal
 async def test_a_value_of_almost_the_largest_size_is_stored_and_passed_on(engine: Engine) -> None:
     text = 'é"' * (2**18 - 99)  # almost 1 MiB, and 2.5 MiB if it were escaped again
     main = as_main(free_call(slow, text, 0).bind(lambda output: free_call(slow, output, 0)))
@@ -397,6 +402,7 @@ async def blocking_coroutine(seconds: float) -> str:
 
 
 @pytest.mark.parametrize(("function", "timeout"), [(blocking, 0), (blocking_coroutine, 0.2)])
+@once_on_temporal
 async def test_a_step_that_blocks_wins_against_its_timeout_as_under_run_free(
     engine: Engine, function: Any, timeout: float
 ) -> None:
@@ -409,6 +415,7 @@ def awaitable_for_a_day() -> Awaitable[str]:
     return slow("late", DAY)
 
 
+@once_on_temporal
 async def test_a_plain_function_that_returns_an_awaitable_can_time_out(engine: Engine) -> None:
     with pytest.raises(Timeout):
         await engine.finish(as_main(free_call(awaitable_for_a_day).timeout(0.01)))
@@ -420,6 +427,7 @@ async def test_a_loop_of_short_steps_can_time_out(engine: Engine) -> None:
         await engine.finish(as_main(steps.timeout(0.1)))
 
 
+@once_on_temporal
 async def test_a_forked_tell_is_delivered_before_the_run_ends(engine: Engine) -> None:
     telling = free_tell(BOOK, Note("told", 0.1)).fork().then(free_call(slow, "a", 0))
     await engine.finish(as_main(telling))
@@ -432,6 +440,7 @@ async def noted_slowly() -> None:
     await asyncio.sleep(0.3)
 
 
+@once_on_temporal
 async def test_leaving_stores_the_step_in_flight_and_starts_no_other(engine: Engine) -> None:
     main = as_main(free_call(noted_slowly).then(free_call(note_key, 0)))
     async with engine.process(main, grace_period=60) as durable:
@@ -541,6 +550,7 @@ def failing(how: str) -> Do[Any, Any]:
         yield from pure(0).map(lambda n: 1 / n)
 
 
+@once_on_temporal
 async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Engine) -> None:
     async with engine.process(failing) as durable:
         for how, error in ("failure", BusyError), ("defect", ZeroDivisionError):
@@ -560,6 +570,7 @@ def refuse(text: str) -> None:
     raise ValueError(text)
 
 
+@once_on_temporal
 async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -597,6 +608,7 @@ def everything(bank: Bank) -> Do[Any, Any, Any]:
     return said
 
 
+@once_on_temporal
 async def test_each_kind_of_step_is_performed(engine: Engine) -> None:
     bank = Bank()
     more: Any = {"handlers": {Quote: attrgetter("item")}, "shared": {"bank": bank}}
@@ -617,6 +629,7 @@ def noted(text: str) -> Do[Any, Any]:
     return (yield from free_ask(BOOK, Note(text), options=SendOptions(id=text)))
 
 
+@once_on_temporal
 async def test_prune_deletes_old_runs_and_replies(engine: Engine) -> None:
     async with engine.process(noted) as durable:
         assert await durable.run(noted("a"), id=engine.id) == 1
@@ -634,6 +647,7 @@ def noted_and_failed() -> Do[Any, Any]:
 
 
 @pytest.mark.slow
+@once_on_temporal
 async def test_prune_keeps_the_replies_that_a_young_failed_run_may_need(engine: Engine) -> None:
     async with engine.process(noted_and_failed, noted) as durable:
         with pytest.raises(BusyError):

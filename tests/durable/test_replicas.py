@@ -1,4 +1,4 @@
-"""Runs as rows that replicas claim: eviction, rolling deployments, crashes, the inbox and pages.
+"""Runs as rows that replicas claim: eviction, rolling deployments, crashes and the inbox.
 
 These tests run the real SQL in virtual time. Those with real processes are elsewhere.
 """
@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import time
 from contextlib import suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -472,20 +471,6 @@ async def test_signals_in_the_inbox_win_against_a_timeout_that_was_due_later() -
         assert await durable.result("r") == [*range(count)]
 
 
-@simulated
-async def test_the_status_lists_the_signals_that_nobody_has_read() -> None:
-    async with outsider(waiting) as web:
-        await web.start(waiting(), id="r")
-        await web.signal("r", "og")
-        assert (await web.status("r")).unread_signals == ("og",)  # in the inbox
-        async with process(waiting):
-            await asyncio.sleep(2)
-            assert (await web.status("r")).unread_signals == ("og",)  # in the journal
-            await web.signal("r", "go")
-            await web.result("r")
-        assert (await web.status("r")).unread_signals == ("og",)
-
-
 @program
 def two_outcomes(first: object = None) -> Do[Any]:
     outcome = yield from free_signal("outcome")
@@ -505,29 +490,3 @@ async def test_a_signal_counts_once_for_its_key_until_its_run_is_pruned() -> Non
             with pytest.raises(LookupError, match="has ended"):
                 await durable.signal("r", "outcome", "late", key="c")
             assert await durable.prune(0) == 1
-
-
-# ------------------------------------------------------------ lists
-
-
-@simulated
-async def test_runs_are_filtered_and_listed_in_pages() -> None:
-    async def ids(*state: Any, **filters: Any) -> list[str]:
-        return [status.id for status in await durable.runs(*state, **filters)]
-
-    async with process(waiting, two_outcomes) as durable:
-        await durable.start(waiting(), id="b/1")
-        await asyncio.sleep(1)
-        later = datetime.now(UTC)
-        for run in "a/1", "a/2", "a%":
-            await durable.start(two_outcomes(), id=run)
-        await durable.cancel("a/2")
-        await asyncio.sleep(1)
-        assert await ids("cancelled") == ["a/2"]
-        assert await ids(program=waiting) == ["b/1"]
-        assert await ids("running", program="two_outcomes", prefix="a/") == ["a/1"]
-        assert await ids(prefix="a%") == ["a%"]
-        assert "b/1" not in await ids(since=later)
-        first_page = await durable.runs(limit=2)
-        assert first_page[0].id == "b/1"
-        assert first_page + await durable.runs(after=first_page[-1]) == await durable.runs()

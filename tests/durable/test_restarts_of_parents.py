@@ -42,10 +42,12 @@ async def run_until_it_fails(durable: Durable, main: Any, broken: str) -> None:
     BROKEN.clear()
 
 
-@simulated
-async def test_a_failed_child_begins_anew_and_its_siblings_that_succeeded_do_not() -> None:
-    main = as_main(gather([free_run(job("a")), free_run(job("b", 1), id="b")]))
-    async with process(main, job) as durable:
+@on_engines("simulated", "temporal")
+async def test_a_failed_child_begins_anew_and_its_siblings_that_succeeded_do_not(
+    engine: Engine,
+) -> None:
+    main = as_main(gather([free_run(job("a")), free_run(job("b"), id="b")], concurrency=1))
+    async with engine.process(main, job) as durable:
         await run_until_it_fails(durable, main, "b")
         await durable.restart("r")
         assert list(await durable.result("r")) == ["a", "b"]
@@ -53,10 +55,22 @@ async def test_a_failed_child_begins_anew_and_its_siblings_that_succeeded_do_not
     assert DONE == ["a", "b"]
 
 
-@simulated
-async def test_children_that_the_failure_has_cancelled_begin_anew_only_with_at() -> None:
-    main = as_main(gather([free_run(job("a", 60)), free_run(job("b", 1))]))
-    async with process(main, job) as durable:
+@program
+def job_after(name: str, earlier: str) -> Do[str]:
+    yield from free_call(is_done, earlier)
+    return (yield from job(name))
+
+
+async def is_done(name: str) -> None:
+    await until(lambda: name in DONE)
+
+
+@on_engines("simulated", "temporal")
+async def test_children_that_the_failure_has_cancelled_begin_anew_only_with_at(
+    engine: Engine,
+) -> None:
+    main = as_main(gather([free_run(job_after("a", "b")), free_run(job("b", 0.1))]))
+    async with engine.process(main, job, job_after) as durable:
         await run_until_it_fails(durable, main, "b")
         with pytest.raises(ValueError, match="has then performed `cancel the child run") as refusal:
             await durable.restart("r")
@@ -93,6 +107,23 @@ async def test_a_parent_waits_again_for_a_child_that_was_restarted(engine: Engin
         await durable.restart("child")
         await durable.restart("r")
         await durable.signal("child", "go", "shipped")
+        assert await durable.result("r") == "shipped"
+    assert DONE == ["charge", "ship"]
+
+
+@on_engines("temporal")
+async def test_on_temporal_a_parent_is_restarted_only_after_the_end_of_its_restarted_child(
+    engine: Engine,
+) -> None:
+    main = as_main(free_run(two_steps(), id="child"))
+    async with engine.process(main, two_steps) as durable:
+        await run_until_it_fails(durable, main, "ship")
+        await durable.restart("child")
+        with pytest.raises(ValueError, match="'child' of the run 'r' was restarted, and has not"):
+            await durable.restart("r")
+        await durable.signal("child", "go", "shipped")
+        await durable.result("child")
+        await durable.restart("r")
         assert await durable.result("r") == "shipped"
     assert DONE == ["charge", "ship"]
 

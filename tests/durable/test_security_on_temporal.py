@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import json
 from base64 import b64decode, b64encode
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Engine, as_main, slow, ticking, until
+from lives import DAY, Engine, as_main, slow, ticking, until, waits
 from temporal_servers import connected
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
@@ -21,9 +22,10 @@ from temporalio.exceptions import ActivityError
 from temporalio.worker import Worker
 from typing_extensions import override
 
-from effactor import Do, Succeeded, free_call, free_signal, program
+from effactor import Do, Succeeded, free_call, free_run, free_signal, gather, program
+from effactor.coordination import Limit
 from effactor.errors import RunStuck
-from effactor.programs import step_key
+from effactor.programs import Again, free_progress, step_key
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
@@ -223,6 +225,56 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
     assert b"secretive" in stored
     assert HIDDEN.encode() not in stored
     assert b"decline" not in stored
+
+
+@program
+def secretive_child(text: str, is_first: bool) -> Do[Any]:
+    if is_first:
+        yield from free_progress(text)
+        return Again(secretive_child((yield from free_signal("go")), False))
+    return (yield from gather([Limit(text, 1).with_permit(free_call(slow, text, 0))] * 2))
+
+
+@program
+def declining_child(text: str) -> Do[None]:
+    yield from free_call(decline, text)
+
+
+@program
+def secretive_parent(text: str, child: str) -> Do[Any]:
+    with suppress(ValueError):
+        yield from free_run(declining_child(text))
+    texts = yield from free_run(secretive_child(text, True), id=child)
+    yield from free_signal("go")
+    return texts
+
+
+async def test_a_codec_hides_children_limits_progress_and_keys_also_without_a_cache(
+    shop: Engine,
+) -> None:
+    shop.options["queue"] = shop.where.rpartition("/")[2]
+    uncached = await connected(shop.where, max_cached_workflows=0)
+    converter = DataConverter(payload_codec=Scrambling())
+    client = Client(**uncached.config() | {"data_converter": converter})
+    shop.where = client
+    child = f"{shop.id} child"
+    async with shop.process(secretive_parent, secretive_child, declining_child) as durable:
+        await durable.start(secretive_parent(HIDDEN, child), id=shop.id)
+        await waits(durable, child, "signal 'go'")
+        await durable.signal(child, "misspelled")
+        await durable.signal(child, "go", HIDDEN, key=HIDDEN)
+        stored = await all_that_temporal_has(client, child)
+        await shop.waits(durable, "signal 'go'")
+        assert await durable.check() == {}  # it reads the exits of the children from outside
+        await durable.signal(shop.id, "go")
+        assert await ticking(durable.result(shop.id)) == [HIDDEN, HIDDEN]
+        await until(lambda: durable.runs("succeeded", prefix=child))
+        [status] = await durable.runs(prefix=child)
+    assert status.progress == HIDDEN
+    assert status.unread_signals == ("misspelled",)
+    for run in shop.id, child:
+        stored += await all_that_temporal_has(client, run)
+    assert HIDDEN.encode() not in stored
 
 
 @dataclass

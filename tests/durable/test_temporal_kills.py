@@ -1,35 +1,38 @@
-"""Real workers of Temporal are killed in the middle of their steps. See `make chaos-temporal`."""
+"""Real workers are killed under children, limits and reminders. See `make chaos-temporal`."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
 from asyncio.subprocess import PIPE, Process
+from itertools import accumulate
 from typing import TYPE_CHECKING
 from uuid import uuid4
 
 import temporal_worker
 from effort import scaled
-from lives import Book, Read, process, ticking, until
-from temporal_servers import connected, replay
-from temporal_worker import rounds
+from lives import Read, ticking, until
+from temporal_servers import replay
+from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds
 
-from effactor import ActorSystem, free_ask, virtual
+from effactor import ActorSystem
 from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
+    from postgres_node import PostgresNode
     from temporal_node import TemporalNode
 
 
 async def test_killed_workers_cause_no_wrong_result(
-    temporal_server: TemporalNode, postgres_url: str
+    temporal_server: TemporalNode, postgres_server: PostgresNode, postgres_url: str
 ) -> None:
     url = temporal_server.new_url()
     kills = scaled(2)
-    ids = [uuid4().hex for _ in range(24)]
+    ids = [uuid4().hex for _ in range(8)]
+    names = sorted(f"{run_id}.{round_}" for run_id in ids for round_ in range(kills))
     workers: list[Process] = []
     readers: list[asyncio.Task[None]] = []
-    busy: dict[int, Process] = {}  # the worker that was killed in a step of each round
+    busy: dict[int, Process] = {}  # the worker that was killed in each round
 
     async def start_worker() -> None:
         command = sys.executable, temporal_worker.__file__, url, postgres_url
@@ -49,15 +52,19 @@ async def test_killed_workers_cause_no_wrong_result(
             await start_worker()
         async with ActorSystem() as system:
             durable = Durable(system, url, [rounds])
-            for run, run_id in enumerate(ids):
-                await durable.start(rounds(run, kills), id=run_id)
+            for run_id in ids:
+                await durable.start(rounds(run_id, kills), id=run_id)
             for round_ in range(kills):
                 await asyncio.gather(*(durable.signal(run_id, "go") for run_id in ids))
                 await until(lambda: round_ in busy)  # noqa: B023 - it is awaited at once
                 await start_worker()
-            client = await connected(url)
             for run_id in ids:
-                await ticking(client.get_workflow_handle(run_id).result())
+                assert await ticking(durable.result(run_id)) == list(range(kills))
+
+            async def have_all_ended() -> bool:
+                return len(await durable.runs("succeeded", program=remind)) >= len(names)
+
+            await until(have_all_ended)
     finally:
         for worker in workers:
             if worker.returncode is None:
@@ -67,11 +74,12 @@ async def test_killed_workers_cause_no_wrong_result(
             worker.stdin.close()
         await asyncio.gather(*readers)
 
-    async with process(rounds, path=url, store=postgres_url) as durable:
-        for run, run_id in enumerate(ids):
-            assert await durable.run(rounds(run, kills), id=run_id) == list(range(kills))
     async with ActorSystem(store=postgres_url) as system:
-        books = [await system.run_free(free_ask(virtual(Book, str(n)), Read())) for n in range(4)]
-    notes = [note for book in books for note in book]
-    assert sorted(notes) == sorted(f"{run}.{n}" for run in range(24) for n in range(kills))
+        visits = await system.ask(VISITS, Read())
+        reminders = await system.ask(REMINDERS, Read())
+    assert sorted(reminders) == names
+    assert sorted(visits) == [sign + name for sign in "+-" for name in names]
+    inside = accumulate(1 if note.startswith("+") else -1 for note in visits)
+    assert max(inside) <= ROOM.size
+    assert postgres_server.sql("SELECT * FROM effactor_tickets", postgres_url) == []
     await replay(url, ids)

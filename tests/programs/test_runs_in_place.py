@@ -146,6 +146,7 @@ WRONG: list[tuple[Callable[[], object], type[Exception], str]] = [
     (lambda: free_start(pure(1)), TypeError, "call must be a call of a function with @program"),
     (lambda: free_start(count_down(1), id=7), TypeError, "id must be a string, got 7"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     (lambda: free_run(count_down(1), id=""), ValueError, "id must be printable and not empty"),
+    (lambda: free_run(count_down(1), id="é" * 501), ValueError, "at most 1000 bytes"),
     (lambda: Limit("", 1), ValueError, "name must have 1 to 300 printable characters"),
     (lambda: Limit("a\tb", 1), ValueError, "printable characters"),
     (lambda: Limit("api", 0), ValueError, "size must be a whole number >= 1, got 0"),

@@ -141,6 +141,18 @@ async def until(is_true: Callable[[], Any]) -> None:
             await asyncio.sleep(0.05)
 
 
+async def waits(durable: Durable, run: str, text: str) -> None:
+    """Wait until a run exists, and waits for exactly this."""
+
+    async def is_waiting() -> bool:
+        try:
+            return text in (await durable.status(run)).waits
+        except LookupError:
+            return False
+
+    await until(is_waiting)
+
+
 @dataclass
 class Engine:
     """A file or a queue of Temporal, with the id of one run there. It is used in real time."""

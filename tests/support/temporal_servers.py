@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 from unittest.mock import Mock
 
@@ -18,8 +19,22 @@ if TYPE_CHECKING:
 @pytest.fixture(scope="session")
 def temporal_server() -> Iterator[TemporalNode]:
     """The server of this process. Its tests share the ids of runs, so each takes new ones."""
-    with new_temporal() as server:
+    with new_temporal() as server, pytest.MonkeyPatch.context() as patch:
+        _shorten_pauses(patch)
         yield server
+
+
+def _shorten_pauses(patch: pytest.MonkeyPatch) -> None:
+    """Notice stuck runs and lost permits sooner. No timeout is shortened: machines can be busy."""
+    from temporalio.common import RetryPolicy
+
+    from effactor_interpreters.durable.temporal import engine, limits, workflow
+
+    soon = RetryPolicy(timedelta(seconds=0.02), 1.3, maximum_interval=timedelta(seconds=0.3))
+    patch.setattr(workflow, "_UNTIL_IT_WORKS", soon)
+    patch.setattr(engine, "_FIRST_POLL_INTERVAL", 0.2)
+    patch.setattr(limits, "_FIRST_INTERVAL", 0.1)
+    patch.setattr(limits, "_MAX_INTERVAL", 0.4)
 
 
 async def connected(url: str, **options: Any) -> Client:

@@ -1,38 +1,125 @@
-"""A worker for `test_temporal_kills.py`: `python temporal_worker.py WHERE STORE`."""
+"""A worker for `test_temporal_kills.py`: `python temporal_worker.py WHERE STORE`.
+
+It prints the number of a round where it is worth killing. In an even round that is in a step of a
+child that holds a permit. In an odd one it is between a handler's commit and its reminder's start.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import sys
+from datetime import timedelta
 from typing import Any
+from unittest.mock import patch
 
-from lives import Book, Note, process
+from lives import Book, Note
 
-from effactor import Do, free_ask, free_call, free_signal, free_sleep, program, virtual, zip_
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    free_ask,
+    free_call,
+    free_run,
+    free_signal,
+    free_sleep,
+    free_start,
+    handler,
+    program,
+    virtual,
+    zip_,
+)
+from effactor.coordination import Limit
+from effactor.interpreters import Durable
+from effactor_interpreters.durable.part import OpenDurable
+from effactor_interpreters.durable.temporal import workflow
+
+ROOM = Limit("room", 3)
+VISITS = virtual(Book, "visits")
+REMINDERS = virtual(Book, "reminders")
 
 
-async def announce(round_: int) -> int:
-    """Tell the test that this worker is in a step."""
+async def announce(round_: int) -> None:
+    """Tell the test that this worker is at the place of this round, and stay there a moment."""
     print(round_, flush=True)  # noqa: T201
-    await asyncio.sleep(0.5)
+    await asyncio.sleep(0.3)
+
+
+async def work(round_: int) -> int:
+    if round_ % 2 == 0:
+        await announce(round_)
     return round_
 
 
 @program
-def rounds(run: int, count: int) -> Do[list[int], Any]:
+def remind(name: str) -> Do[None, Any]:
+    yield from free_ask(REMINDERS, Note(name))
+
+
+class Diary(Actor[str], persistent="diary"):
+    entries = 0
+
+    @handler
+    @program
+    def enter(self, name: str) -> Do[None]:
+        self.entries += 1
+        # The id has the state, so a handler that counted twice would start a second run.
+        yield from free_start(remind(name), id=f"{name}/{self.entries}")
+
+    def save_state(self) -> int:
+        return self.entries
+
+    def load_state(self, state: int) -> None:
+        self.entries = state
+
+
+@program
+def visit(name: str, round_: int) -> Do[int, Any]:
+    entering = free_ask(VISITS, Note(f"+{name}", 0.02))
+    _, said, _ = yield from zip_(entering, free_call(work, round_), free_sleep(0.1))
+    yield from free_ask(VISITS, Note(f"-{name}"))
+    return said
+
+
+@program
+def child(name: str, round_: int) -> Do[int, Any]:
+    return (yield from ROOM.with_permit(visit(name, round_)))
+
+
+@program
+def rounds(run: str, count: int) -> Do[list[int], Any]:
     seen: list[int] = []
-    for number in range(count):
+    for round_ in range(count):
         yield from free_signal("go")
-        note = free_ask(virtual(Book, str(run % 4)), Note(f"{run}.{number}", 0.02))
-        said, _, _ = yield from zip_(free_call(announce, number), note, free_sleep(0.1))
+        name = f"{run}.{round_}"
+        telling = free_ask(virtual(Diary, run), name)
+        said, _ = yield from zip_(free_run(child(name, round_)), telling)
         seen.append(said)
     return seen
 
 
+_start_run = OpenDurable.start
+
+
+async def _announce_and_start(durable: OpenDurable, run: str, encoded: list[str]) -> None:
+    round_ = int(run.rpartition("/")[2]) - 1
+    if round_ % 2 == 1:
+        await announce(round_)
+    await _start_run(durable, run, encoded)
+
+
 async def main(where: str, store: str) -> None:
-    async with process(rounds, path=where, store=store):
+    programs = rounds, child, remind
+    async with (
+        ActorSystem("shop") as system,
+        Durable(system, where, programs, actors=[Book, Diary], store=store),
+    ):
         await asyncio.to_thread(sys.stdin.read)  # it ends with the test's process
 
 
 if __name__ == "__main__":
-    asyncio.run(main(*sys.argv[1:]))
+    with (
+        patch.object(OpenDurable, "start", _announce_and_start),
+        patch.object(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=4)),
+    ):
+        asyncio.run(main(*sys.argv[1:]))

@@ -40,6 +40,7 @@ from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
+    LISTED_UNREAD,
     CancelNews,
     RestartOrder,
     SignalNews,
@@ -65,7 +66,6 @@ _STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
     WorkflowExecutionStatus.CANCELED: "cancelled",
     WorkflowExecutionStatus.TERMINATED: "cancelled",
 }
-_LISTED_UNREAD: Final = 20
 # Seconds between two looks at a run for which a caller waits, to see whether it is stuck.
 _FIRST_POLL_INTERVAL: Final = 1.0
 _MAX_POLL_INTERVAL: Final = 30.0
@@ -220,9 +220,8 @@ class TemporalEngine:
         """Continue a failed run, in a new workflow that copies the journal of the failed one."""
         reader = await WorkflowReader.of(self._connection, run)
         description = reader.description
-        if (
-            description.task_queue != self._connection.queue
-        ):  # the new workflow would move to this one
+        if description.task_queue != self._connection.queue:
+            # The new workflow would move to this queue, whose workers have other programs.
             raise LookupError(
                 f"restart: the run {quoted(run)} belongs to the task queue "
                 f"{quoted(description.task_queue)}; restart it by a Durable of that queue"
@@ -355,6 +354,7 @@ class TemporalEngine:
             waits=(),
             reason="",
             progress=decode_progress(await memo.progress_of(description), values),
+            unread_signals=await memo.unread_at_end(description),
         )
         if status.state == "running":
             return await _with_latest_decision(status, reader)
@@ -419,11 +419,14 @@ class TemporalEngine:
         )
 
     async def prune(self, seconds: float, store: Store | None) -> int:
-        """Have old ended runs deleted, and delete old replies; return the number of runs."""
+        """Have old ended runs deleted, with their permits and replies; return their number."""
         before = time.time() - seconds
         listed = await self._list(listing.ALL)
         latest = {workflow.id: workflow for workflow in listed}
         old = {run for run, workflow in latest.items() if _closed_at(workflow) <= before}
+        if store is not None:
+            values = self._environment.programs.values
+            await StoredLimits(store.database, self._connection, values).prune(old)
         until = before
         for workflow in listed:
             if workflow.id in old:
@@ -469,7 +472,7 @@ async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> Ru
         status = replace(status, changed=datetime.fromtimestamp(decision.at, UTC))
         if not reason:
             status = replace(status, waits=tuple(decision.waits))
-    return replace(status, unread_signals=tuple(dict.fromkeys(unread))[:_LISTED_UNREAD])
+    return replace(status, unread_signals=tuple(dict.fromkeys(unread))[:LISTED_UNREAD])
 
 
 async def _checked_state(reader: WorkflowReader) -> WorkflowState:

@@ -45,7 +45,7 @@ from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalNews
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Container, Sequence
 
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.run_steps import PermitStep
@@ -157,6 +157,17 @@ class StoredLimits:
             else:
                 has_failed = False
 
+    async def prune(self, ended_runs: Container[str]) -> None:
+        """Delete the permits of terminated runs, for which nobody has waited, and idle rates."""
+        for grant in await self._database.read(permits.holders):
+            is_ours = grant.limit_name.startswith(self._scope)
+            if is_ours and run_of(grant.ticket) in ended_runs:
+                watched = _WatchedHolder(due=0.0, interval=0.0)
+                if not await self._is_valid(grant.ticket, watched):  # or it was just restarted
+                    await self._revoke(grant)
+        while await self._database.write(partial(permits.forget_idle, time.time())):
+            pass
+
     async def _repair_all(self) -> None:
         holders = await self._database.read(partial(permits.holders_to_watch, self._scope))
         now = time.monotonic()
@@ -181,7 +192,7 @@ class StoredLimits:
         if not await self._is_valid(holder.grant.ticket, watched):
             await self._revoke(holder.grant)
         elif not holder.is_announced:
-            await self._announce([holder.grant])
+            await self._signal(holder.grant)
 
     async def _is_valid(self, ticket: str, watched: _WatchedHolder) -> bool:
         try:
@@ -192,9 +203,12 @@ class StoredLimits:
             return False
         # A ticket that is taken again gets a new number, so one reading of the history is enough.
         if watched.execution != reader.description.run_id:
-            if ticket not in (await reader.workflow_state()).tickets:
+            state = await reader.workflow_state()
+            if ticket not in state.tickets:
                 return False
-            watched.execution = reader.description.run_id
+            # While its return is under way, this row may already be the one that was taken again.
+            if all(step.returned_ticket != ticket for step in state.in_flight.values()):
+                watched.execution = reader.description.run_id
         return True
 
     async def _revoke(self, invalid: permits.Grant) -> None:

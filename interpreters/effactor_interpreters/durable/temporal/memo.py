@@ -22,6 +22,7 @@ DIGEST: Final = "digest"  # of that call
 AWAITED: Final = "awaited"  # is there if a parent waits for the exit
 PROGRESS: Final = "progress"  # the encoded value of the latest `free_progress`
 STARTED: Final = "started"  # the start of the run's first workflow, if this is a later one
+UNREAD: Final = "unread"  # the names of signals, if the run has ended without receiving some
 
 
 def first_memo(call: ProgramCall, *, is_awaited: bool = False) -> dict[str, object]:
@@ -35,7 +36,7 @@ def first_memo(call: ProgramCall, *, is_awaited: bool = False) -> dict[str, obje
 async def memo_for_restart(failed: WorkflowExecution) -> dict[str, object]:
     """Make the memo of the workflow that continues a failed one. That is no child."""
     memo: dict[str, object] = {STARTED: (await start_of_run(failed)).isoformat()}
-    for key in sorted(failed.raw_info.memo.fields.keys() - {AWAITED, STARTED}):
+    for key in sorted(failed.raw_info.memo.fields.keys() - {AWAITED, STARTED, UNREAD}):
         memo[key] = await failed.memo_value(key, type_hint=RawValue)
     return memo
 
@@ -50,3 +51,9 @@ async def progress_of(workflow: WorkflowExecution) -> str | None:
     """Return the encoded progress of a run, or None."""
     value = await workflow.memo_value(PROGRESS, None, type_hint=RawValue)
     return None if value is None else text_in(value)
+
+
+async def unread_at_end(workflow: WorkflowExecution) -> tuple[str, ...]:
+    """Return the names of the signals that an ended run has not received."""
+    names: list[str] = await workflow.memo_value(UNREAD, [])
+    return tuple(names)

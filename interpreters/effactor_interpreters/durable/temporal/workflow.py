@@ -33,6 +33,7 @@ from effactor_interpreters.durable.temporal.payloads import (
 from effactor_interpreters.durable.temporal.workflow_state import (
     COPY_JOURNAL,
     DECIDE,
+    LISTED_UNREAD,
     START,
     STEP,
     CancelNews,
@@ -325,10 +326,12 @@ class RunWorkflow:
             workflow.continue_as_new(args=inputs, workflow=start.name, memo=next_memo)
 
     def _end(self, ending: Ending, unread: list[int]) -> RawValue:
+        events = [self._state.journal[number] for number in unread]
+        names = [event.key for event in events if event.kind == "signal"]
+        names += [signal.name for signal in self._state.user_signals()]
+        if names:
+            workflow.upsert_memo({memo.UNREAD: list(dict.fromkeys(names))[:LISTED_UNREAD]})
         if not workflow.unsafe.is_replaying():
-            events = [self._state.journal[number] for number in unread]
-            names = [event.key for event in events if event.kind == "signal"]
-            names += [signal.name for signal in self._state.user_signals()]
             report_unread(self._run, names)
         if ending.state == "succeeded":
             return payload_of(ending.body)

@@ -46,6 +46,7 @@ PERMIT: Final = "effactor: permit"
 START: Final = "start"  # the id of the news that starts a run
 IN_JOURNAL: Final = "journal"  # the source of an event that the journal has already
 
+LISTED_UNREAD: Final = 20  # names of signals in a status
 _CARRIED_KEYS: Final = 10_000  # as many as one workflow takes signals
 
 StepFate = Literal["outcome", "interrupted", "lost", "refused", "unstorable"]
