@@ -13,7 +13,7 @@ import temporal_worker
 from effort import scaled
 from lives import Read, ticking, until
 from temporal_servers import replay
-from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds
+from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeouts
 
 from effactor import ActorSystem
 from effactor.interpreters import Durable
@@ -52,8 +52,9 @@ async def test_killed_workers_cause_no_wrong_result(
             await start_worker()
         async with ActorSystem() as system:
             durable = Durable(system, url, [rounds])
-            for run_id in ids:
-                await durable.start(rounds(run_id, kills), id=run_id)
+            with short_timeouts():
+                for run_id in ids:
+                    await durable.start(rounds(run_id, kills), id=run_id)
             for round_ in range(kills):
                 await asyncio.gather(*(durable.signal(run_id, "go") for run_id in ids))
                 await until(lambda: round_ in busy)  # noqa: B023 - it is awaited at once

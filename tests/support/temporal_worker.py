@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from contextlib import contextmanager
 from datetime import timedelta
-from typing import Any
+from functools import partial, partialmethod
+from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
 from lives import Book, Note
+from temporalio import workflow as temporal_workflow
+from temporalio.client import Client
 
 from effactor import (
     Actor,
@@ -33,6 +37,9 @@ from effactor.coordination import Limit
 from effactor.interpreters import Durable
 from effactor_interpreters.durable.part import OpenDurable
 from effactor_interpreters.durable.temporal import workflow
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
 
 ROOM = Limit("room", 3)
 VISITS = virtual(Book, "visits")
@@ -108,6 +115,20 @@ async def _announce_and_start(durable: OpenDurable, run: str, encoded: list[str]
     await _start_run(durable, run, encoded)
 
 
+@contextmanager
+def short_timeouts() -> Generator[None]:
+    """Let Temporal notice a lost worker after 4 seconds, not 10. A false alarm does no harm."""
+    timeout = timedelta(seconds=4)
+    start = partialmethod(Client.start_workflow, task_timeout=timeout)
+    start_child = partial(temporal_workflow.start_child_workflow, task_timeout=timeout)
+    with (
+        patch.object(workflow, "HEARTBEAT_TIMEOUT", timeout),
+        patch.object(Client, "start_workflow", start),
+        patch.object(temporal_workflow, "start_child_workflow", start_child),
+    ):
+        yield
+
+
 async def main(where: str, store: str) -> None:
     programs = rounds, child, remind
     async with (
@@ -118,8 +139,5 @@ async def main(where: str, store: str) -> None:
 
 
 if __name__ == "__main__":
-    with (
-        patch.object(OpenDurable, "start", _announce_and_start),
-        patch.object(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=4)),
-    ):
+    with patch.object(OpenDurable, "start", _announce_and_start), short_timeouts():
         asyncio.run(main(*sys.argv[1:]))
