@@ -295,9 +295,10 @@ async def test_a_worker_without_a_handler_leaves_its_step_to_one_that_has_it(
     queue = engine.where.rpartition("/")[2]
     decides = await connected(engine.where, no_remote_activities=True)
     performs = await connected(engine.where, workflows=[])
+    # The deciding worker leaves last, when the run is quiet. Otherwise Temporal may drop a task.
     async with (
-        process(main, path=performs, queue=queue, **engine.options),
         process(main, path=decides, queue=queue, handlers=handlers, **engine.options) as durable,
+        process(main, path=performs, queue=queue, **engine.options),
     ):
         await durable.start(main(), id=engine.id)
 
