@@ -171,6 +171,7 @@ async def test_two_namespaces_in_one_store_have_their_own_limits(
     async with engine.process(holder) as durable:
         await line_up(durable)
         assert await other.finish(passer) == "passed"
+        assert names_of_limits(engine) == ["door"]  # the holder still has its permit
 
 
 async def test_a_limit_waits_for_a_worker_with_a_store_and_for_that_store(
