@@ -254,8 +254,9 @@ async def test_a_codec_hides_children_limits_progress_and_keys_also_without_a_ca
 ) -> None:
     shop.options["queue"] = shop.where.rpartition("/")[2]
     uncached = await connected(shop.where, max_cached_workflows=0)
-    converter = DataConverter(payload_codec=Scrambling())
-    client = Client(**uncached.config() | {"data_converter": converter})
+    config = uncached.config()
+    config["data_converter"] = DataConverter(payload_codec=Scrambling())
+    client = Client(**config)
     shop.where = client
     child = f"{shop.id} child"
     async with shop.process(secretive_parent, secretive_child, declining_child) as durable:
