@@ -157,6 +157,7 @@ async def test_a_repeated_id_among_them_counts_once_and_waits_for_the_commit(
     desk.may_commit.set()
     assert not is_repeat_done
     assert await outcomes(replies) == ["a", "ab", "a"]
+    assert desk.commits == [2]
 
 
 async def test_no_reply_waits_for_a_later_handler(system: ActorSystem, tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, Protocol, final
 
 from effactor._quoting import error_text
 from effactor.errors import (
@@ -32,8 +32,10 @@ from effactor_interpreters.storage.outbox import ChannelProgress, FailedAttempt
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor_interpreters.runtime.outbox.courier import Courier
+    from effactor_interpreters.runtime.outbox.receivers import Receivers
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.outbox import HeldChannel, OutboxEntry
+    from effactor_interpreters.storage.store import Store
 
 MAX_ATTEMPTS: Final = 10
 MAX_CRASHES: Final = 20
@@ -45,6 +47,31 @@ _LONGEST_PAUSE: Final = 60.0
 _SLOW_AFTER: Final = 60.0  # seconds after which a delivery that has not ended is reported
 
 
+class CourierOfChannel(Protocol):
+    """What a `ChannelDelivery` needs of a `Courier`."""
+
+    system: System
+    store: Store
+    receivers: Receivers
+
+    def now(self) -> float:
+        """Return the time of leases, in seconds since 1970."""
+        ...
+
+    def may_send(self, need: Need) -> bool:
+        """Tell whether this process has the receiver of some entries, and the time for them."""
+        ...
+
+    async def pause(self, seconds: float) -> None:
+        """Sleep, but only until the shutdown begins."""
+
+    def released(self, need: Need) -> None:
+        """Learn that a delivery has left entries to whichever process can deliver them."""
+
+    def warn_once(self, subject: str, problem: str) -> None:
+        """Log a warning, unless there was one about this subject."""
+
+
 @final
 class ChannelDelivery:
     """The work of the holder of one channel.
@@ -53,7 +80,7 @@ class ChannelDelivery:
         channel: The channel, with its lease.
     """
 
-    def __init__(self, channel: HeldChannel, courier: Courier) -> None:
+    def __init__(self, channel: HeldChannel, courier: CourierOfChannel) -> None:
         self.channel: HeldChannel = channel
         self._courier = courier
         self._system = courier.system

@@ -63,9 +63,9 @@ class Courier:
     """Holds, renews and claims the channels of one store. It is a `Deliverer`."""
 
     def __init__(self, system: System, store: Store, receivers: Receivers) -> None:
-        self.system: Final = system
-        self.store: Final = store
-        self.receivers: Final = receivers
+        self.system: System = system
+        self.store: Store = store
+        self.receivers: Receivers = receivers
         self._lacks_receivers = False  # for entries that its last look has found
         self._database = store.database
         self._is_polled = store.database.poll_interval != math.inf

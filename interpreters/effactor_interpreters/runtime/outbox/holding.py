@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, Protocol, final
 
 from effactor._quoting import error_text
 from effactor.actors._envelope import SendOptions
@@ -29,21 +29,37 @@ from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.topics.part import topics_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from effactor.programs._program import Program
     from effactor.topics._topic import Key, Topic
-    from effactor_interpreters.runtime.outbox.courier import Courier
-    from effactor_interpreters.runtime.outbox.receivers import Need
+    from effactor_interpreters.runtime.outbox.receivers import Need, Receivers
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.outbox import NewEntry
+
+
+class CourierOfSends(Protocol):
+    """What `HeldSends` needs of a `Courier`."""
+
+    @property
+    def receivers(self) -> Receivers:
+        """Makes the entries."""
+        ...
+
+    def warn_once(self, subject: str, problem: str) -> None:
+        """Log a warning, unless there was one about this subject."""
+
+    def await_in_background(
+        self, work: Awaitable[None], report: Callable[[Exception], None]
+    ) -> None:
+        """Await work, at the latest in the shutdown, and report what it raises."""
 
 
 @final
 class HeldSends:
     """Sorts what a handler sends into entries and the rest. It is a `CollectedSends`."""
 
-    def __init__(self, sender: Cell, courier: Courier) -> None:
+    def __init__(self, sender: Cell, courier: CourierOfSends) -> None:
         self.sender: Cell = sender
         self.is_open: bool = True
         self.entries: list[NewEntry] = []
