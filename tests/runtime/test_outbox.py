@@ -322,7 +322,7 @@ async def test_the_time_in_the_outbox_counts_towards_the_time_to_live() -> None:
     async with ActorSystem(store=BANK) as system:
         got = await receiver(system)
         await delivered(system)
-        assert [letter.message for letter in system.dead_letters] == ["stale"]
+        assert [each.message for each in system.dead_letters] == ["stale"]
     assert got == []
 
 
@@ -498,7 +498,7 @@ async def test_a_failing_entry_holds_back_its_channel_until_it_is_set_aside(
         await asyncio.sleep(600)
         assert got == ["first", *["bad"] * 10, "last"]
         [entry] = await entries(system)
-        assert [letter.message for letter in system.dead_letters] == ["bad"]
+        assert [each.message for each in system.dead_letters] == ["bad"]
         gauge = await outbox_of(system_of(system)).gauge("effactor.outbox.entries")
     assert entry.state == "set_aside"
     assert entry.error == "10 attempts have failed, the last with ValueError: no good"

@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from typing_extensions import override
 
-from effactor import free_start, free_tell
 from effactor.actors._envelope import Middleware
-from effactor.topics import free_publish
+from effactor.programs._runs import free_start
+from effactor.programs._sending import free_tell
+from effactor.topics._operations import free_publish
 from effactor_interpreters.runtime.state.held_sends import holding
 
 if TYPE_CHECKING:
