@@ -45,7 +45,7 @@ def list_entries(store: str, *, limit: int, as_json: bool) -> None:
     lines: list[str] = []
     for entry in found[:limit]:
         at = datetime.fromtimestamp(entry.at, UTC)
-        data.append(entry._asdict() | {"at": at})
+        data.append({**entry._asdict(), "at": at})
         lines.append(f"{at:%F %T}  {entry.state:9}  {entry.id}  {entry.sender} -> {entry.receiver}")
         if entry.error:
             lines.append(f"    {entry.error}")

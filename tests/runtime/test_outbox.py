@@ -7,6 +7,7 @@ import threading
 from dataclasses import dataclass
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
+from unittest import mock
 
 import pytest
 from accounts import Account, Credit, Statement, Transfer
@@ -574,22 +575,14 @@ async def test_a_full_mailbox_loses_nothing() -> None:
 
 @simulated
 async def test_a_broker_that_is_away_gets_the_message_later() -> None:
-    class AwayBroker(MemoryBroker):
-        is_away = True
-
-        def publish(self, *arguments: Any, **options: Any) -> Any:
-            if self.is_away:
-                raise TimeoutError
-            return super().publish(*arguments, **options)
-
-    broker = AwayBroker()
+    broker = MemoryBroker()
     got: list[Any] = []
     async with ActorSystem(store=BANK, broker=broker) as system:
         nameless = await system.spawn(lambda: Receiver(got))
         await system.run_free(free_subscribe(NEWS, nameless))
-        await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
-        await asyncio.sleep(900)
-        broker.is_away = False
+        with mock.patch.object(broker, "publish", side_effect=TimeoutError):
+            await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
+            await asyncio.sleep(900)
         await delivered(system)
     assert got == ["a"]
 
@@ -633,7 +626,7 @@ async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() ->
         got = await receiver(listener)
         await listener.run_free(free_subscribe(NEWS, INBOX))
         broker: Any = RedisBroker(server)
-        broker.publish = lambda *_: asyncio.Event().wait()
+        broker.publish = mock.Mock(side_effect=TimeoutError)
         async with ActorSystem(store="other.db", broker=broker) as system:
             await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
         async with ActorSystem(store="other.db", broker=RedisBroker(server)) as system:

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from worlds import World
 
+    from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.storage.store import ActorCommit, StoredActor, StoredName
 
 LIVE_WORLDS = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in WORLDS[0:3:2]]
@@ -107,7 +108,11 @@ class Desk:
     def ask(self, *messages: Add | str) -> list[asyncio.Future[Any]]:
         """Let all the messages wait at the same time."""
         adds = [Add(each) if isinstance(each, str) else each for each in messages]
-        return [self.ref.ask_nowait(add) for add in adds]
+        return [asyncio.ensure_future(self.ref.ask_nowait(add)) for add in adds]
+
+    def ask_once(self, text: str) -> asyncio.Future[Any]:
+        """Let a message wait whose id is its text."""
+        return asyncio.ensure_future(self.ref.ask_nowait(Add(text), options=SendOptions(id=text)))
 
 
 async def desk_in(system: ActorSystem, folder: Path) -> Desk:
@@ -150,7 +155,7 @@ async def test_a_repeated_id_among_them_counts_once_and_waits_for_the_commit(
 ) -> None:
     desk = await desk_in(system, tmp_path)
     desk.may_commit.clear()
-    replies = [desk.ref.ask_nowait(Add(text), options=SendOptions(id=text)) for text in "aba"]
+    replies = [desk.ask_once(text) for text in "aba"]
     await desk.has_begun.wait()
     await let_all_run()
     is_repeat_done = replies[2].done()
@@ -172,15 +177,15 @@ async def test_a_later_handler_can_ask_the_sender_of_an_earlier_message(
     system: ActorSystem, tmp_path: Path
 ) -> None:
     class Client(Actor[str]):
-        async def on_receive(self, text: str) -> Any:
-            return await desk.ref.ask(Add(text)) if text else "hello"
+        async def on_receive(self, message: str) -> Any:
+            return await desk.ref.ask(Add(message)) if message else "hello"
 
     desk = await desk_in(system, tmp_path)
     client = await system.spawn(Client)
     desk.may_commit.clear()
     replies = desk.ask("a")
     await desk.has_begun.wait()
-    replies.append(client.ask_nowait("b"))
+    replies.append(asyncio.ensure_future(client.ask_nowait("b")))
     await let_all_run()
     replies += desk.ask(Add("c", lambda _: client.ask("")))
     desk.may_commit.set()
@@ -201,7 +206,7 @@ async def test_a_message_that_is_stashed_again_and_again_is_stored_once(
     wrapped: list[type[object]] = []
     initialize = HeldReply.__init__
 
-    def record(self: HeldReply, reply: Any) -> None:
+    def record(self: HeldReply, reply: Reply) -> None:
         wrapped.append(type(reply))
         initialize(self, reply)
 
@@ -239,7 +244,8 @@ async def test_a_stop_that_cannot_wait_for_the_commit_does_not_deny_the_delivery
     system: ActorSystem, tmp_path: Path
 ) -> None:
     desk = await desk_in(system, tmp_path)
-    errors = await asyncio.gather(*await stop_during_the_commit(desk), return_exceptions=True)
+    replies = await stop_during_the_commit(desk)
+    errors: list[Any] = await asyncio.gather(*replies, return_exceptions=True)
     desk.may_commit.set()
     assert [error.delivered for error in errors] == [True, True, True, False]
 
@@ -309,11 +315,11 @@ async def test_a_message_that_arrives_after_the_load_gets_a_load_of_its_own(
     system: ActorSystem, tmp_path: Path
 ) -> None:
     def ask_again(_notes: Notes) -> None:
-        late.append(desk.ref.ask_nowait(Add("a"), options=SendOptions(id="a")))
+        late.append(desk.ask_once("a"))
 
     late: list[asyncio.Future[Any]] = []
     desk = await desk_in(system, tmp_path)
-    await desk.ref.ask(Add("a"), options=SendOptions(id="a"))
+    await desk.ask_once("a")
     await outcomes(desk.ask(Add("b", ask_again), "c"))
     assert await outcomes(late) == ["a"]
     assert desk.commits == [1, 2]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
+from unittest import mock
 
 from effactor import Actor, ActorSystem, Message, handler, virtual
 from effactor_interpreters.runtime.outbox import courier
@@ -70,7 +71,7 @@ async def hang_in_third_credit(store: str) -> None:
             print("hangs", flush=True)  # noqa: T201 - for the test that kills it
             await asyncio.Event().wait()
 
-    vars(courier)["LEASE"] = 0.1  # so the test need not wait for its end
+    mock.patch.object(courier, "LEASE", 0.1).start()  # so the test need not wait for its end
     Account.before_credit = hang
     async with ActorSystem(store=store) as system:
         await system.ask(virtual(Account, "ada"), Transfer("bob", (1, 2, 3, 4)))

@@ -112,7 +112,7 @@ class Courier:
             except Exception as error:
                 report(error)
 
-        self._spawn(finish())
+        _ = self._spawn(finish())
 
     # ------------------------------------------------------------ commits
 
@@ -165,7 +165,7 @@ class Courier:
         self._must_look = True
         if not self._is_looking and not self.system.closing:
             self._is_looking = True
-            self._spawn(self._look_while_asked())
+            _ = self._spawn(self._look_while_asked())
 
     def _is_empty_in_simulation(self) -> bool:
         """Look without a task, whose events would be in each search and in each report."""

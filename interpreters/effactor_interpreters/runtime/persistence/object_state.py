@@ -80,16 +80,18 @@ class _CompletePickler(pickle.Pickler):
 
     @override
     def reducer_override(self, obj: object, /) -> Any:
-        if not _is_pickled_whole(type(obj)):
+        cls: Any = type(obj)  # mypy does not see that a class is hashable
+        if not _is_pickled_whole(cls):
             raise pickle.PicklingError
         return NotImplemented
 
 
 @lru_cache(maxsize=1024)
 def _is_pickled_whole(cls: Any) -> bool:
+    bases: tuple[type[object], ...] = cls.__mro__
     if issubclass(cls, type | FunctionType | BuiltinFunctionType | Enum):
         return True  # these are pickled, and stored, as their names
-    for base in cls.__mro__:
+    for base in bases:
         for name in vars(base).keys() & _PICKLING_METHODS:
             module: str = getattr(vars(base)[name], "__module__", base.__module__)
             if module.partition(".")[0] not in _COMPLETE_PICKLERS:
