@@ -29,6 +29,8 @@ _BY_NAME: Final = {
     "buggify": "names of sites",
     "reset": "addresses such as '127.0.0.1:8000'",
     "refuse": "addresses such as '127.0.0.1:8000'",
+    "kill_replica": "names of actor systems",
+    "pause_replica": "names of actor systems",
 }
 
 
@@ -37,7 +39,8 @@ class Faults:
 
     Set each kind of fault to True, to a maximum number, or to a list of targets. Targets are refs
     or paths; for `external` functions or their names, for `buggify` sites; for `reset` and
-    `refuse` addresses of servers, such as `"127.0.0.1:8000"`. Other kinds do not happen.
+    `refuse` addresses of servers, such as `"127.0.0.1:8000"`; for replicas the names of their
+    systems. Other kinds do not happen.
 
     Args:
         budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
@@ -59,6 +62,10 @@ class Faults:
         reset: A connection breaks while data is sent: none of it arrives, or half. Both ends get
             `ConnectionResetError`.
         refuse: An attempt to connect gets `ConnectionRefusedError`, although a server listens.
+        kill_replica: A system with an open `Durable` ends, as by `Simulation.kill_replica`. The
+            last replica of a database is not killed.
+        pause_replica: Such a system does nothing until *lasting* after the end of its lease.
+            Both kinds hit only a system that has actors, or runs in memory.
         recoverable: A function of the `Situation` after a fault. It returns whether the system must
             survive the fault; other faults do not happen.
         plan: Planned faults, such as `crash(...)`. They always happen.
@@ -94,6 +101,8 @@ class Faults:
         buggify: Permission = False,
         reset: Permission = False,
         refuse: Permission = False,
+        kill_replica: Permission = False,
+        pause_replica: Permission = False,
         recoverable: Recoverable | None = None,
         plan: Fault | Iterable[Fault] = (),
         heal: Iterable[Where] | None = None,
@@ -119,6 +128,8 @@ class Faults:
             "buggify": buggify,
             "reset": reset,
             "refuse": refuse,
+            "kill_replica": kill_replica,
+            "pause_replica": pause_replica,
         }
         self.budget: int = count("Faults", "budget", budget, 0)
         # For each permitted kind: its maximum number, and its targets. None means no restriction.
@@ -295,9 +306,10 @@ class Situation:
 
     Attributes:
         kind: The fault's kind.
-        target: Path of the affected actor; for a partition, one of them.
+        target: Path of the affected actor; for a partition, one of them; for a replica, its name.
         lasting: The duration in seconds; None for no end.
-        down: Paths of actors that would not work: crashed, paused or partitioned.
+        down: Paths of actors that would not work: crashed, paused or partitioned. Also the names
+            of the replicas that would be killed or paused.
         forgetful: Paths of actors that would have lost their memory at least once.
         taken: The number of earlier faults.
     """

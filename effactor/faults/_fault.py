@@ -30,6 +30,8 @@ Kind: TypeAlias = Literal[
     "buggify",
     "reset",
     "refuse",
+    "kill_replica",
+    "pause_replica",
 ]
 Recorded: TypeAlias = Kind | Literal["heal"]
 Where: TypeAlias = ActorRef[Any] | str
@@ -39,7 +41,7 @@ AnchorPlace: TypeAlias = Literal[
 ]
 
 KINDS: Final[tuple[Kind, ...]] = get_args(Kind)
-RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-2], "heal", *KINDS[-2:])
+RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-4], "heal", *KINDS[-4:])
 """Replay tokens store a kind as its index in this tuple, so a new kind must come last."""
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
 LASTING: Final = 10.0

@@ -25,6 +25,7 @@ from effactor_interpreters.durable.sql import (
 )
 from effactor_interpreters.durable.sql.engine_steps import end_by_force
 from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.durable.sql.leases import SimulatedLease
 from effactor_interpreters.durable.sql.ownership import DUE, ENDED
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.replica import RETRY_PAUSE, Replica
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.leases import Lease
     from effactor_interpreters.durable.sql.statuses import Relatives
     from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.runtime.state.replicas import ReplicaState
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.transactions import Transaction
@@ -76,6 +78,7 @@ class SqlEngine:
         self._world = environment.system.world
         self._default_store = store
         self._new_lease = new_lease
+        self._lease: Lease | None = None  # the latest, from before it is taken
         # Of the context of its starter, a run has only the variables that the system carries.
         self._context = environment.system.new_context()
         self._results = Results(self.database, environment.system, self._is_in_memory)
@@ -112,6 +115,7 @@ class SqlEngine:
 
     async def open(self, actors: Store | None) -> None:
         """Become a replica. On a file that another process owns, become one when that has ended."""
+        self._record("entering")
         await self._cancel_tasks()  # what remains if leaving was cancelled
         await self.database.start()
         self._actors = actors
@@ -120,9 +124,12 @@ class SqlEngine:
             text = "another process performs the runs of %s; this one takes over when it ends"
             LOG.info(text, self.database.path)
         self._serving = self._spawn(self._serve())
+        self._world.record_owner(self._serving, self._environment.system)
+        self._record("serving")
 
     async def _join(self) -> bool:
         lease = self._new_lease(self._world.identity()[:_NAME_LENGTH])
+        self._lease = lease
         if not await lease.take():
             return False
         self.replica = Replica(
@@ -185,6 +192,7 @@ class SqlEngine:
 
     async def suspend(self, grace_period: float) -> None:
         """Start no more steps, let those in flight finish for some seconds, and cancel the rest."""
+        self._record("leaving")
         self._is_suspended = True
         for run in self._results.runs():
             if not self._is_in_memory(run):
@@ -197,6 +205,7 @@ class SqlEngine:
 
     def interrupt(self) -> None:
         """Start no more steps, and cancel those in flight now."""
+        self._record("leaving")
         self._is_suspended = True
         if self.replica is not None:
             self.replica.interrupt()
@@ -221,8 +230,40 @@ class SqlEngine:
             self._serving = None
             self._is_suspended = False
             self._release_lease()
+            self._record("left")
         if self._environment.system.closing:
             await self.database.close()
+
+    # ------------------------------------------------------------ as a `KillableReplica`
+
+    def _record(self, state: ReplicaState) -> None:
+        self._world.record_replica(self._environment.system, self, state)
+
+    @property
+    def address(self) -> str:
+        """Names its database."""
+        return self.database.path
+
+    @property
+    def expiring_lease(self) -> SimulatedLease | None:
+        """Its latest lease, if that is one of a simulated server."""
+        return self._lease if isinstance(self._lease, SimulatedLease) else None
+
+    @property
+    def has_runs(self) -> bool:
+        """Whether any run is in its memory."""
+        return bool(self.machines())
+
+    def kill(self) -> None:
+        """Forget the tasks of a process that a simulation has killed, and store nothing."""
+        self._tasks = {}
+        self._serving = None
+        if self._lease is not None:
+            self._lease.release()  # the lock of a file, also if the process was still joining
+            self.database.hints.send(DUE)
+        self._release_lease()
+        for run in self._results.runs():
+            self._results.watch(run)
 
     # ------------------------------------------------------------ starting and waiting
 

@@ -1,7 +1,8 @@
 """Leases: the right of a process to perform runs, for as long as others know that it lives.
 
 On a file that is the lock of the file, which ends with the process. On a server it is a row, which
-the replica renews ten times in the length of the lease.
+the replica renews ten times in the length of the lease. In a simulation the row is not renewed: it
+expires when a fault has stopped its process for long enough.
 
 Invariants:
 
@@ -22,7 +23,7 @@ from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
 from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.sqlite import SqliteDatabase
+from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,13 +63,13 @@ class Lease(Protocol):
 
 def leases_of(database: Database, seconds: float, world: World) -> Callable[[str], Lease]:
     """Return the function that makes a lease on a database, for the name of a replica."""
+    if isinstance(database, SqliteDatabase):
+        if database.is_server:
+            return lambda name: SimulatedLease(database, name, seconds, world)
+        return partial(FileLease, database)
     if isinstance(database, PostgresDatabase):
         # A replica that is paused inside of a transaction must lose its locks before its lease.
         database.idle_timeout = min(database.idle_timeout, seconds / 2)
-    elif isinstance(database, SqliteDatabase) and not database.is_server:
-        return partial(FileLease, database)
-    else:
-        seconds = math.inf
     return lambda name: ServerLease(database, name, seconds, world)
 
 
@@ -114,11 +115,53 @@ class FileLease:
 
 
 @final
-class ServerLease:
-    """A row with the time until which the replica is taken to live.
+class SimulatedLease:
+    """A row that is never renewed, so that virtual time can skip. It is an `ExpiringLease`."""
 
-    Its length is infinite in a simulation, where renewals would keep virtual time from skipping.
-    """
+    def __init__(self, database: SqliteDatabase, name: str, seconds: float, world: World) -> None:
+        self.name: str = name
+        self.seconds: float = seconds
+        self._database = database
+        self._world = world
+        self._has_expired = False
+        self._has_ended = asyncio.Event()
+
+    async def take(self) -> bool:
+        """Join the replicas."""
+        await self._database.write(partial(ownership.join, self.name, math.inf, is_alone=False))
+        return True
+
+    def is_valid(self) -> bool:
+        """Tell whether the lease lasts."""
+        if self._has_expired:
+            self.end()
+        return not self._has_ended.is_set()
+
+    async def keep(self) -> None:
+        """Wait until the lease has ended."""
+        await self._has_ended.wait()
+
+    def expire(self) -> None:
+        """Do what another replica does on a server when it finds this row expired."""
+        self._has_expired = True
+        remove = partial(
+            ownership.leave, self.name, self._world.now().timestamp(), is_orderly=False
+        )
+        self._database.apply(partial(run_transaction, remove))
+        self._database.hints.send(ownership.DUE)
+        self._database.hints.send(ownership.ENDED)
+
+    def end(self) -> None:
+        """End the lease now."""
+        self._has_ended.set()
+
+    def release(self) -> None:
+        """Do nothing: the lease is only its row."""
+
+
+@final
+class ServerLease:
+    """A row with the time until which the replica is taken to live."""
 
     def __init__(self, database: Database, name: str, seconds: float, world: World) -> None:
         self.name: str = name
@@ -160,9 +203,6 @@ class ServerLease:
 
     async def keep(self) -> None:
         """Renew the lease until it has ended."""
-        if self._seconds == math.inf:
-            await self._has_ended.wait()
-            return
         renewing = asyncio.create_task(self._renew_regularly())
         try:
             while self.is_valid():

@@ -284,6 +284,7 @@ class Replica:
         task = asyncio.create_task(
             self._own(driver, start), context=context or self._context.copy()
         )
+        self._world.record_owner(task, self.environment.system)
         self._runs[run] = _OwnedRun(driver, task)
         self._tasks[task] = None
         task.add_done_callback(partial(self._task_ended, driver))

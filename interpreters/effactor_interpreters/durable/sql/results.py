@@ -73,6 +73,8 @@ class Results:
         """Poll for the end of a run, if somebody waits for it and it is not in memory."""
         if self._polling is None and run in self._waiters and not self._is_in_memory(run):
             self._polling = asyncio.create_task(self._poll(), context=self._system.new_context())
+            # It also serves the callers that outlive the kill of a simulated replica.
+            self._system.world.record_owner(self._polling, None)
 
     def succeed(self, run: str, exit_body: str) -> None:
         """Give the exit of a run to those who wait for it."""

@@ -127,6 +127,7 @@ class Shutdown(Part):
 
     def __init__(self, system: System) -> None:
         self.phase: ShutdownPhase = ShutdownPhase.RUNNING
+        self.is_killed: bool = False  # by a fault of a simulation
         self._system = system
         self._mode: ShutdownMode = "drain"
         self._deadline: float | None = None
@@ -188,6 +189,11 @@ class Shutdown(Part):
 
         with system.world.signals(system, on_signal):
             await self._ended.wait()
+
+    def kill(self) -> None:
+        """Count the system as shut down, because a simulation has killed its process."""
+        self.is_killed = True
+        self._finish_closing()
 
     async def _wait_for_condition(self, when: When, timeout: float | None) -> float | None:
         """Wait until a condition holds, the time is over, or another call has started the shutdown.

@@ -91,6 +91,7 @@ class Courier:
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         loop: asyncio.AbstractEventLoop = self.system.loop
         task = loop.create_task(work, name="outbox", context=context_inside(self.system))
+        self.system.world.record_owner(task, self.system)
         self._tasks[task] = None
         task.add_done_callback(self._tasks.pop)
         return task

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.engine_interface import Hosts, Pipe
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames
@@ -204,6 +205,12 @@ class World(Protocol):
 
     def record_state_read(self, cell: Cell) -> None:
         """Record that this step depends on how many messages *cell* has handled."""
+
+    def record_replica(self, system: System, replica: KillableReplica, state: ReplicaState) -> None:
+        """Record that a `Durable` of a system is being entered or left, or that this is done."""
+
+    def record_owner(self, task: asyncio.Task[Any], system: System | None) -> None:
+        """Record that a new task stops with a system's process, whoever made it; None for none."""
 
     def record_out_of_fuel(self, path: str) -> None:
         """Record that a program of *path* has run long without waiting. It may be a livelock."""

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
 
+    from effactor_interpreters.runtime.state.system import System
+
 
 TIMEOUT: Final = "a timer of asyncio"
 """What a timer is for that is neither a sleep nor effactor's own."""
@@ -65,6 +67,7 @@ class SimulatedTimer:
         is_work: Whether it is a sleep that may be late.
         is_pause: Whether it is a sleep in the test function.
         late_until: The step up to which it comes last, because it was overtaken.
+        system: In whose process it was set; see `Replicas`.
     """
 
     when: int
@@ -80,6 +83,7 @@ class SimulatedTimer:
     is_pause: bool = False
     late_until: int = 0
     cancelled: bool = False
+    system: System | None = None
 
     @property
     def recurs(self) -> bool:

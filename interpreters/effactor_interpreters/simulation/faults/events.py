@@ -251,6 +251,8 @@ _WORDS: Final[dict[Recorded, str]] = {
     "partition": "the network was partitioned: {fault.detail}",
     "mailbox_full": "the mailbox of {who} was full",
     "refuse": "connection {fault.at} to {fault.target} was refused",
+    "kill_replica": "the replica {fault.target} was killed",
+    "pause_replica": "the replica {fault.target} paused for longer than its lease",
     "heal": "healed {fault.detail}",
 }
 

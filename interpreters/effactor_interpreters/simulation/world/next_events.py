@@ -164,6 +164,8 @@ class Options:
         wake_ups = world.wake_ups
         if wake_ups.ready:
             ready = wake_ups.among(ready, world)
+        if world.replicas.stopped:
+            ready = [event for event in ready if not world.replicas.keeps_back(event)]
         late: list[SimulatedEvent] = []
         if faults is not None:
             ready, late = faults.sift(ready)
