@@ -149,7 +149,9 @@ class SqlEngine:
             if self._is_suspended:
                 return
             text = "this replica of %s has lost its lease; its runs resume here or elsewhere"
-            LOG.warning(text, self.database.path)
+            # The logger of a simulation is silent by default: a search pauses hundreds of replicas.
+            log = LOG if self.expiring_lease is None else self._environment.system.log
+            log.warning(text, self.database.path)
             await self._leave(is_orderly=False)
 
     async def _wait_to_join(self) -> None:
