@@ -309,6 +309,23 @@ async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Sim
 
 
 @scripted
+async def test_a_paused_replica_gets_its_replies_when_it_continues(sim: Simulation) -> None:
+    seen: list[int] = []
+    async with two_replicas(as_main(free_sleep(1))) as pair:
+        first = pair.first_system
+        other = await pair.second_system.spawn(Book, "other")
+        asking = first.run_free(free_ask(other, Note("x", seconds=2)).map(seen.append))
+        running = asyncio.ensure_future(asking)
+        await asyncio.sleep(1)
+        sim.pause_replica(first)
+        await asyncio.sleep(20)
+        assert seen == []
+        sim.resume_replica(first)
+        await running
+    assert seen == [1]
+
+
+@scripted
 async def test_leaving_ends_a_pause(sim: Simulation) -> None:
     steps = Steps()
     async with two_replicas(steps.main) as pair:
@@ -377,6 +394,20 @@ def test_an_idempotent_charge_survives_kills_and_pauses(where: str) -> None:
     assert verdict.ok, str(verdict)
     assert verdict.injected["kill_replica"] > 0
     assert verdict.injected["pause_replica"] > 0
+
+
+@pytest.mark.slow
+def test_a_search_kills_neither_the_last_replica_nor_one_that_is_being_left() -> None:
+    main = as_main(free_call(slow, "done", 1))
+
+    async def scenario() -> None:
+        async with ActorSystem("a") as system, Durable(system, POSTGRES, [main]) as durable:
+            await durable.run(main(), id="alone")
+            async with ActorSystem("b") as other, Durable(other, POSTGRES, [main]) as leaving:
+                await leaving.start(main(), id="in flight")
+
+    verdict = explore(scenario, 30, faults=Faults(kill_replica=True))
+    assert verdict.ok, str(verdict)
 
 
 @pytest.mark.slow
