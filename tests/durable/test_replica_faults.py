@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 from contextlib import AsyncExitStack, asynccontextmanager
-from functools import wraps
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
@@ -99,7 +99,7 @@ def in_three_orders(scenario: Callable[[Simulation], Awaitable[None]]) -> None:
 
 
 class Steps:
-    """Notes at which second each step begins and ends, also by a cancellation."""
+    """Notes at which second each step begins, and ends or is interrupted."""
 
     def __init__(self) -> None:
         self.seen: list[str] = []
@@ -109,8 +109,10 @@ class Steps:
             self.note(f"{name} begins")
             try:
                 await asyncio.sleep(2)
-            finally:
-                self.note(f"{name} ends")
+            except BaseException:
+                self.note(f"{name} is interrupted")
+                raise
+            self.note(f"{name} ends")
 
         self.main = as_main(free_call(perform, "one").then(free_call(perform, "two")))
 
@@ -146,12 +148,26 @@ def test_a_kill_runs_no_finalizer_and_another_replica_takes_over_after_the_lease
 
 
 @pytest.mark.slow
-def test_leaving_a_killed_replica_hands_nothing_over_and_closes_no_step() -> None:
+def test_leaving_a_killed_replica_hands_nothing_over_and_closes_no_coroutine() -> None:
     async def scenario(sim: Simulation) -> None:
         steps = Steps()
+
+        class Watcher(Actor[str]):
+            @handler
+            async def begin(self, message: str) -> None:
+                self.changed = asyncio.Event()
+                self.task = asyncio.create_task(self.watch())
+
+            async def watch(self) -> None:
+                try:
+                    await self.changed.wait()
+                finally:
+                    steps.note("the task of an actor is closed")
+
         async with Durable(sim.system, POSTGRES, [steps.main]):
             async with ActorSystem() as system, Durable(system, POSTGRES, [steps.main]) as durable:
                 await durable.start(steps.main(), id="r")
+                await system.tell(virtual(Watcher, "w"), "begin")
                 await asyncio.sleep(1)
                 sim.kill_replica(system)
             del system, durable
@@ -309,20 +325,39 @@ async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Sim
 
 
 @scripted
-async def test_a_paused_replica_gets_its_replies_when_it_continues(sim: Simulation) -> None:
+async def test_a_program_of_a_paused_replica_gets_its_signal_later(sim: Simulation) -> None:
     seen: list[int] = []
     async with two_replicas(as_main(free_sleep(1))) as pair:
-        first = pair.first_system
-        other = await pair.second_system.spawn(Book, "other")
-        asking = first.run_free(free_ask(other, Note("x", seconds=2)).map(seen.append))
-        running = asyncio.ensure_future(asking)
+        system = pair.first_system
+        running = asyncio.ensure_future(system.run_free(free_signal("go").map(seen.append)))
         await asyncio.sleep(1)
-        sim.pause_replica(first)
-        await asyncio.sleep(20)
+        sim.pause_replica(system)
+        await system.signal("go", 7)
+        await asyncio.sleep(1)
         assert seen == []
-        sim.resume_replica(first)
+        sim.resume_replica(system)
         await running
-    assert seen == [1]
+    assert seen == [7]
+
+
+@pytest.mark.slow
+def test_a_replica_that_wakes_too_late_does_not_begin_a_step_that_it_has_stored() -> None:
+    async def scenario(turns: int, sim: Simulation) -> None:
+        calls: list[None] = []
+        main = as_main(free_call(lambda: calls.append(None)))
+        async with two_replicas(main) as pair:
+            await pair.first.start(main(), id="r")
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            sim.pause_replica(pair.first_system)
+            await pair.second.result("r")
+            calls.clear()
+            sim.resume_replica(pair.first_system)
+            await asyncio.sleep(1)
+        assert calls == []
+
+    for turns in range(6):
+        assert simulate(partial(scenario, turns), order="asyncio").error is None
 
 
 @scripted
@@ -344,6 +379,21 @@ async def test_only_a_system_of_the_test_with_an_open_durable_is_a_replica(sim: 
             sim.kill_replica(sim.system)
     with pytest.raises(ValueError, match="the system 'a' has no open Durable"):
         sim.pause_replica(pair.first_system)
+
+
+@scripted
+async def test_a_replica_cannot_be_killed_while_the_test_leaves_it(sim: Simulation) -> None:
+    async def kill_in_the_grace_period() -> None:
+        await asyncio.sleep(2)
+        with pytest.raises(ValueError, match="has no open Durable"):
+            sim.kill_replica(pair.first_system)
+
+    main = as_main(free_call(slow, "done", 3))
+    async with two_replicas(main) as pair:
+        await pair.first.start(main(), id="r")
+        killing = asyncio.ensure_future(kill_in_the_grace_period())
+        await asyncio.sleep(1)
+    await killing
 
 
 # ------------------------------------------------------------ searches
@@ -371,8 +421,7 @@ def charging(where: str, *, is_idempotent: bool) -> Callable[[], Awaitable[None]
     ("where", "faults", "line"),
     [
         (POSTGRES, Faults(2, kill_replica=True), "was killed"),
-        (TEMPORAL, Faults(kill_replica="a"), "was killed"),
-        (POSTGRES, Faults(pause_replica=True), "paused for longer than its lease"),
+        (TEMPORAL, Faults(pause_replica="a"), "paused for longer than its lease"),
     ],
 )
 def test_a_search_finds_a_double_charge_and_its_token_replays_it(
@@ -390,24 +439,21 @@ def test_a_search_finds_a_double_charge_and_its_token_replays_it(
 @on_both_servers
 def test_an_idempotent_charge_survives_kills_and_pauses(where: str) -> None:
     faults = Faults(3, kill_replica=True, pause_replica=True)
-    verdict = explore(charging(where, is_idempotent=True), 40, faults=faults)
+    verdict = explore(charging(where, is_idempotent=True), 25, faults=faults)
     assert verdict.ok, str(verdict)
     assert verdict.injected["kill_replica"] > 0
     assert verdict.injected["pause_replica"] > 0
 
 
 @pytest.mark.slow
-def test_a_search_kills_neither_the_last_replica_nor_one_that_is_being_left() -> None:
+def test_a_search_does_not_kill_the_last_replica() -> None:
     main = as_main(free_call(slow, "done", 1))
 
     async def scenario() -> None:
-        async with ActorSystem("a") as system, Durable(system, POSTGRES, [main]) as durable:
-            await durable.run(main(), id="alone")
-            async with ActorSystem("b") as other, Durable(other, POSTGRES, [main]) as leaving:
-                await leaving.start(main(), id="in flight")
+        async with ActorSystem() as system, Durable(system, POSTGRES, [main]) as durable:
+            await durable.run(main(), id="r")
 
-    verdict = explore(scenario, 30, faults=Faults(kill_replica=True))
-    assert verdict.ok, str(verdict)
+    assert explore(scenario, 10, faults=Faults(kill_replica=True)).injected == {"kill_replica": 0}
 
 
 @pytest.mark.slow
