@@ -325,26 +325,38 @@ async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Sim
 
 
 @scripted
-async def test_a_program_of_a_paused_replica_gets_its_signal_later(sim: Simulation) -> None:
+async def test_a_paused_replica_gets_its_messages_and_signals_later(sim: Simulation) -> None:
     seen: list[int] = []
+
+    class Listener(Actor[int]):
+        @handler
+        def hear(self, message: int) -> None:
+            seen.append(message)
+
     async with two_replicas(as_main(free_sleep(1))) as pair:
         system = pair.first_system
         running = asyncio.ensure_future(system.run_free(free_signal("go").map(seen.append)))
+        listener = await system.spawn(Listener)
         await asyncio.sleep(1)
         sim.pause_replica(system)
+        await system.tell(listener, 7)
         await system.signal("go", 7)
         await asyncio.sleep(1)
         assert seen == []
         sim.resume_replica(system)
         await running
-    assert seen == [7]
+    assert seen == [7, 7]
 
 
 @pytest.mark.slow
 def test_a_replica_that_wakes_too_late_does_not_begin_a_step_that_it_has_stored() -> None:
     async def scenario(turns: int, sim: Simulation) -> None:
         calls: list[None] = []
-        main = as_main(free_call(lambda: calls.append(None)))
+
+        def call() -> None:
+            calls.append(None)
+
+        main = as_main(free_call(call))
         async with two_replicas(main) as pair:
             await pair.first.start(main(), id="r")
             for _ in range(turns):
