@@ -31,7 +31,9 @@ from effactor.programs import step_key
 from effactor_interpreters.durable.sql.replica import Replica
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+
+    from effactor_interpreters.storage.transactions import Transaction
 
 POSTGRES = "postgresql://db/shop"
 TEMPORAL = "temporal://localhost:7233/default/shop"
@@ -411,7 +413,7 @@ async def test_a_replica_cannot_be_killed_while_the_test_leaves_it(sim: Simulati
 # ------------------------------------------------------------ searches
 
 
-def charging(where: str, *, is_idempotent: bool) -> Callable[[], Awaitable[None]]:
+def charging(where: str, *, is_idempotent: bool) -> Callable[[], Coroutine[Any, Any, None]]:
     async def scenario() -> None:
         charges: list[str] = []
 
@@ -483,7 +485,11 @@ def test_only_the_fence_keeps_a_late_charge_from_landing_after_its_refund(
 ) -> None:
     card = virtual(Book, "card")
     charge = free_ask(card, Note("charge", seconds=0.001))
-    main = as_main(charge.ensure(free_ask(card, Note("refund"))))
+    refund = free_ask(card, Note("refund")).exit()
+    main = as_main(charge.ensure(refund))
+
+    def check_nothing(_replica: Replica, _database: object) -> Transaction[None]:
+        yield from ()
 
     async def scenario(sim: Simulation) -> None:
         async with two_replicas(main) as pair:
@@ -498,6 +504,9 @@ def test_only_the_fence_keeps_a_late_charge_from_landing_after_its_refund(
             assert await pair.second_system.ask(card, Read()) == ["refund"]
 
     if not has_fence:
-        monkeypatch.setattr(Replica, "check", lambda _replica, _database: iter(()))
+        monkeypatch.setattr(Replica, "check", check_nothing)
     ended = simulate(scenario, jitter=0)
-    assert ended.ok == has_fence, ended.error
+    if has_fence:
+        assert ended.error is None
+    else:
+        assert "['refund', 'charge']" in str(ended.error)
