@@ -41,7 +41,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again, every, step_key
-from effactor_interpreters.durable.sql import replica
+from effactor_interpreters.durable.sql import leases, replica
 from effactor_interpreters.durable.sql.inbox import UNREAD_LIMIT
 from effactor_interpreters.storage.transactions import execute
 
@@ -244,6 +244,13 @@ async def test_a_replaced_owner_stores_nothing(rest: Any) -> None:
         assert in_memory(durable) == []
 
 
+@pytest.fixture
+def real_leases(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let simulated replicas renew their leases and watch their clocks, as on Postgres."""
+    monkeypatch.setattr(leases, "SimulatedLease", leases.ServerLease)
+
+
+@pytest.mark.usefixtures("real_leases")
 @simulated
 async def test_no_step_begins_under_a_lease_whose_time_is_up() -> None:
     def name_of_lease() -> str:
@@ -259,6 +266,7 @@ async def test_no_step_begins_under_a_lease_whose_time_is_up() -> None:
         assert await durable.run(main(), id="r") != first_name
 
 
+@pytest.mark.usefixtures("real_leases")
 @pytest.mark.parametrize("safeguard", ["row of the lease", "own clock"])
 @simulated
 async def test_an_actor_stores_no_step_of_a_replica_that_has_been_replaced(safeguard: str) -> None:
