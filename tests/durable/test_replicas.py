@@ -169,10 +169,13 @@ async def test_a_timer_fires_when_a_jump_of_the_clock_has_made_it_overdue(
         async def has_ended() -> bool:
             return (await durable.status("r")).state == "succeeded"
 
+        def tomorrow(_replica: object) -> float:
+            return time.time() + DAY
+
         await durable.start(main(), id="r")
         await until(has_settled)
         await asyncio.sleep(0.05)  # until the driver waits; if it does not yet, the test passes
-        monkeypatch.setattr(replica.Replica, "now", lambda _: time.time() + DAY)
+        monkeypatch.setattr(replica.Replica, "now", tomorrow)
         await until(has_ended)
 
 
@@ -431,7 +434,7 @@ BACKLOG = 3 * UNREAD_LIMIT
 
 
 @program
-def collecting(received: list[Any], count: int) -> Do[Any]:
+def collecting(received: list[Any], count: int) -> Do[Any, Any]:
     if not received:
         yield from free_signal("open")
     value = yield from race(free_signal("stop"), free_signal("n")).timeout(1)

@@ -18,6 +18,7 @@ from effactor import (
     Actor,
     Do,
     Message,
+    Program,
     free_ask,
     free_call,
     free_run,
@@ -132,7 +133,7 @@ class Tally(Actor[Add], persistent="tally"):
         self.total = state
 
 
-def add(tally: str, amount: int, *, pauses: bool = False) -> Any:
+def add(tally: str, amount: int, *, pauses: bool = False) -> Program[int, Any]:
     return free_ask(virtual(Tally, tally), Add(amount, pauses), timeout=ASK_TIMEOUT)
 
 
