@@ -49,7 +49,7 @@ from sybil.parsers.myst import CodeBlockParser, PythonCodeBlockParser
 from typing_extensions import override
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Generator, Iterator
 
     from sybil.typing import Evaluator
 
@@ -90,6 +90,16 @@ def pytest_configure() -> None:
 @given(st.none())
 def _first_property(_: None) -> None:
     pass
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Pause the garbage collector: collecting tests makes many objects, and little garbage."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
 
 
 def pytest_collection_finish() -> None:

@@ -102,17 +102,16 @@ TOPICS = [
 ]
 KAFKA = [f"{command} --broker kafka://127.0.0.1:1" for command in TOPICS]
 
+# Each command reports the extra in the same way. So one module meets all commands, and each other
+# module meets one command of each kind.
 CASES = [
+    *(("yaml", "yaml", command) for command in LOADING + RUNNING + SIMULATING),
     *(
         (module, need.extra, command)
         for module, need in NEEDS.items()
-        for command in LOADING + RUNNING
-    ),
-    *(
-        (module, need.extra, command)
-        for module, need in NEEDS.items()
-        if module not in SIMULATED
-        for command in SIMULATING
+        if module != "yaml"
+        for command in (LOADING[0], RUNNING[1], SIMULATING[0])
+        if command not in SIMULATING or module not in SIMULATED
     ),
     *(
         (module, "redis", command)

@@ -240,7 +240,8 @@ async def test_a_replay_has_the_same_winners_order_time_and_random_numbers() -> 
     await life(decide(), 60)
     await life(decide())
     first: Any = seen[0]
-    assert seen == [first, first]
+    assert len(seen) == 3  # the start, the new process, and the end of the sleep
+    assert seen == [first] * 3
     assert first[:3] == (["b", "a"], "y", "late")
 
 

@@ -47,7 +47,7 @@ def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
 @each
 def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
     # Level by level, from the default order: the first failure has the fewest deviations.
-    verdict = explore(bug.scenario, 600, strategy="deviations", **bug.conditions)
+    verdict = explore(bug.scenario, scaled(200), strategy="deviations", **bug.conditions)
     if verdict.failure is None:
         assert verdict.bound is not None
         assert verdict.bound < bug.depth

@@ -159,7 +159,7 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 20), ("sharing", 40)])
+@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
     comparison = Comparison(

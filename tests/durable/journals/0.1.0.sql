@@ -300,4 +300,44 @@ CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
 CREATE INDEX replies_at ON replies (at);
+CREATE TABLE children (
+    child text  PRIMARY KEY,
+    parent text ,
+    step text,  -- the key of the step that has started it
+    is_awaited boolean  -- whether the parent has yet to get its exit, and so never after free_start
+) WITHOUT ROWID;
+CREATE INDEX children_of_parent ON children (parent);
+CREATE TABLE limits (
+    name text  PRIMARY KEY,
+    size bigint,
+    per float8,
+    stated_by text,  -- the process from whose code these two are
+    holding bigint DEFAULT 0,  -- how many of its tickets hold a permit
+    waiting bigint DEFAULT 0,  -- how many do not
+    resting bigint DEFAULT 0,  -- how many rests it has
+    rests_until float8 DEFAULT 0,  -- the end of the last of them
+    idle_at float8  -- the same, but NULL while it has tickets
+);
+CREATE INDEX limits_idle ON limits (idle_at)
+    WHERE idle_at IS NOT NULL;
+CREATE TABLE tickets (
+    n INTEGER PRIMARY KEY AUTOINCREMENT,  -- the order of the line
+    ticket text  UNIQUE,  -- the key of the step that has taken it
+    limit_name text ,
+    run text ,
+    taken float8,
+    usable_at float8,  -- from when it may use its permit, or NULL while it has none
+    granted_by text  -- the key of the step that has served it; on Temporal, until it is signaled
+);
+CREATE INDEX tickets_line ON tickets (limit_name, n)
+    WHERE usable_at IS NULL;
+CREATE INDEX tickets_holding ON tickets (limit_name, granted_by)
+    WHERE usable_at IS NOT NULL;
+CREATE INDEX tickets_of_run ON tickets (run);
+CREATE TABLE rests (
+    n INTEGER PRIMARY KEY AUTOINCREMENT,
+    limit_name text ,
+    usable_at float8
+);
+CREATE INDEX rests_by_end ON rests (limit_name, usable_at);
 COMMIT;

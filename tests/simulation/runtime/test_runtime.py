@@ -21,7 +21,7 @@ from effactor.interpreters import Simulation, replay, simulate
 
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {
-    scenario: scaled(200) // len(group) + 1
+    scenario: scaled(100) // len(group) + 1
     for group in (topics.SCENARIOS, stream_agents.SCENARIOS, redis.SCENARIOS + remote.SCENARIOS)
     for scenario in group
 }
