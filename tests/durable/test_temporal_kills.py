@@ -42,7 +42,8 @@ async def test_killed_workers_cause_no_wrong_result(
     async def read(worker: Process) -> None:
         assert worker.stdout is not None
         async for line in worker.stdout:
-            if int(line) not in busy:
+            # Temporal's own warnings, as of a task that has timed out, go to the same stream.
+            if line.strip().isdigit() and int(line) not in busy:
                 busy[int(line)] = worker
                 worker.kill()
                 return
