@@ -539,8 +539,9 @@ async def without_argument() -> None:
     ],
 )
 def test_bad_input_is_refused(subject: Any, options: dict[str, Any], text: str) -> None:
+    arguments: dict[str, Any] = {"programs": [attempts], **options}
     with pytest.raises((TypeError, ValueError, BadToken), match=text):
-        crash_sweep(subject, **{"programs": [attempts], **options})
+        crash_sweep(subject, **arguments)
 
 
 def test_a_client_that_was_called_is_refused() -> None:
