@@ -126,7 +126,7 @@ def test_the_reason_does_not_quote_the_input_of_a_model() -> None:
 def test_a_type_in_quotes_is_shown_with_them() -> None:
     declared: Any = "str"
     with pytest.raises(TypeError, match="got 'str'"):
-        free_signal("go", declared)
+        _ = free_signal("go", declared)
 
 
 @pytest.mark.parametrize("declared", [socket.socket, list[Connected], "Verdict", 5, Verdict.PAID])

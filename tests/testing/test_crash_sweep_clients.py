@@ -15,6 +15,7 @@ import pytest
 from effactor import (
     Actor,
     ActorSystem,
+    AskFailed,
     Do,
     Succeeded,
     free_ask,
@@ -303,7 +304,7 @@ class Account(Actor[int], persistent="account"):
 
 
 @program
-def transfer() -> Do[None]:
+def transfer() -> Do[None, AskFailed]:
     yield from free_ask(virtual(Account, "ada"), -30)
 
 
@@ -436,7 +437,7 @@ def refund(cents: int) -> None:
 
 
 @program
-def rental() -> Do[int]:
+def rental() -> Do[int, AskFailed]:
     yield from free_call(charge, 100)
     yield from free_ask(virtual(Shop, "main"), CountRental())
     yield from Limit("bikes", 1).with_permit(free_signal("returned"))
@@ -446,7 +447,7 @@ def rental() -> Do[int]:
 
 
 @program
-def holiday() -> Do[int]:
+def holiday() -> Do[int, AskFailed]:
     return (yield from free_run(rental(), id="rental"))
 
 

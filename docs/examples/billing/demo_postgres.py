@@ -13,11 +13,11 @@ import sys
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
+from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from uuid import uuid4
 
-import asyncpg
 import httpx
 import uvicorn
 from fastapi import FastAPI, Request, Response
@@ -50,6 +50,7 @@ async def empty_database() -> AsyncGenerator[str]:
             yield f"{folder}/billing.db"
         return
     schema = f"billing_demo_{uuid4().hex[:12]}"
+    asyncpg = import_module("asyncpg")  # it has no types, and SQLite does not need it
     connection = await asyncpg.connect(url)
     try:
         await connection.execute(f"CREATE SCHEMA {schema}")

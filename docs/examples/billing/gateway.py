@@ -3,6 +3,7 @@
 from dataclasses import asdict, dataclass
 from datetime import date
 from enum import StrEnum
+from http import HTTPStatus
 
 import httpx
 
@@ -60,7 +61,7 @@ class Gateway:
             response = await self.client.request(method, path, json=body)
         except httpx.TransportError as error:
             raise NoAnswer(repr(error)) from error
-        if response.is_server_error or response.status_code == httpx.codes.TOO_MANY_REQUESTS:
+        if response.is_server_error or response.status_code == HTTPStatus.TOO_MANY_REQUESTS:
             raise NoAnswer(f"the status is {response.status_code}")
         # Any other error fails the run, until somebody mends the cause and restarts it.
         return response.raise_for_status()

@@ -9,7 +9,6 @@ from effactor import (
     Do,
     Program,
     Succeeded,
-    Timeout,
     free_call,
     free_run,
     free_signal,
@@ -90,12 +89,10 @@ def collect(gateway: Gateway, invoice: str, customer: str) -> Do[Outcome, NoAnsw
 @program
 def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome, NoAnswer]:
     """Wait for the webhook, and ask if none comes. Silence is no reason to charge again."""
-    webhook = free_signal(outcome_signal(charge), Outcome)
+    webhook = free_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
+    question = answered(free_call(gateway.outcome, charge))
     while True:
-        try:
-            return (yield from webhook.timeout(WEBHOOK_TIMEOUT))
-        except Timeout:
-            outcome = yield from answered(free_call(gateway.outcome, charge))
+        outcome = yield from webhook.or_else(question)
         if outcome is not None:
             return outcome
 

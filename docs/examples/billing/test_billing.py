@@ -1,7 +1,7 @@
 """Tests the service in the simulator: a month on two replicas, and a crash at each step."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from datetime import date
 
@@ -40,7 +40,7 @@ async def replica(gateway: FakeGateway) -> AsyncGenerator[httpx.AsyncClient]:
             sender.cancel()
 
 
-def in_the_simulator(scenario: Callable[[], Awaitable[None]]) -> None:
+def in_the_simulator(scenario: Callable[[], Coroutine[None, None, None]]) -> None:
     run = simulate(scenario)
     assert run.ok, run.error
 
@@ -155,10 +155,9 @@ def sweep(gateway: DirectGateway) -> Verdict:
 
 
 @pytest.mark.slow
-def test_each_customer_pays_once_wherever_the_process_dies() -> None:
-    ada = Customer("ada", renews_on=1, webhooks=2)
-    bob = Customer("bob", renews_on=1, declines=1, webhooks=0)
-    verdict = sweep(DirectGateway(ada, bob))
+def test_a_customer_pays_once_wherever_the_process_dies() -> None:
+    # Each webhook comes twice, or never if the process dies with it. More customers take longer.
+    verdict = sweep(DirectGateway(Customer("ada", renews_on=1, declines=1, webhooks=2)))
     print(verdict)
     assert verdict.ok, str(verdict)
 

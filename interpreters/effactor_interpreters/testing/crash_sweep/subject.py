@@ -61,9 +61,10 @@ class Release(NamedTuple):
                 f"{SWEEP}: upgrade has {', '.join(new)}, which replaces none of {', '.join(old)}; "
                 "a run stores the name of its program, so give the new function the old name"
             )
-        program: Any = self.program
-        if type(program) is Block and program.function.function.__name__ in new:
-            program = new[program.function.function.__name__](*program.args, **program.kwargs)
+        program = self.program
+        call: Any = program
+        if type(program) is Block and call.function.function.__name__ in new:
+            program = new[call.function.function.__name__](*call.args, **call.kwargs)
         return Release(program, list((old | new).values()), list(new))
 
 
