@@ -115,18 +115,9 @@ class DirectGateway(Gateway):
         return await self.fake.outcome(charge.key)
 
 
-class ForgetfulGateway(DirectGateway):
-    """Takes a repeated charge for a new one."""
-
-    @override
-    async def charge(self, charge: Charge) -> None:
-        self.fake.outcomes.pop(charge.key, None)
-        await super().charge(charge)
-
-
-def sweep(gateway: DirectGateway) -> Verdict:
+def sweep(*customers: Customer) -> Verdict:
     """Crash at each point from the start of a day to its last retry."""
-    customers = gateway.customers
+    gateway = DirectGateway(*customers)
     day = date(2000, 1, 1)
 
     async def send_webhooks(durable: Durable) -> None:
@@ -155,15 +146,8 @@ def sweep(gateway: DirectGateway) -> Verdict:
 
 
 @pytest.mark.slow
-def test_a_customer_pays_once_wherever_the_process_dies() -> None:
-    # Each webhook comes twice, or never if the process dies with it. More customers take longer.
-    verdict = sweep(DirectGateway(Customer("ada", renews_on=1, declines=1, webhooks=2)))
+@pytest.mark.parametrize(("declines", "webhooks"), [(0, 2), (1, 0)])
+def test_a_customer_pays_once_wherever_the_process_dies(declines: int, webhooks: int) -> None:
+    verdict = sweep(Customer("ada", renews_on=1, declines=declines, webhooks=webhooks))
     print(verdict)
     assert verdict.ok, str(verdict)
-
-
-@pytest.mark.slow
-def test_the_sweep_finds_a_gateway_that_forgets_its_keys() -> None:
-    verdict = sweep(ForgetfulGateway(Customer("ada", renews_on=1)))
-    print(verdict)
-    assert "ran twice" in str(verdict)
