@@ -116,6 +116,7 @@ def _garbage() -> Iterator[None]:
     """Collect a file's garbage with its last test, so that no test elsewhere fails for it."""
     yield
     gc.collect()
+    gc.freeze()  # or each collection would take longer than the one before, up to seconds
 
 
 class Page(Document):
