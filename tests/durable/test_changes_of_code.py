@@ -341,7 +341,7 @@ async def test_an_outcome_that_cannot_be_stored_is_stuck_until_its_step_is_mende
 def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -> None:
     @simulated
     async def run() -> None:
-        await life(version(), 60)
+        await life(version(), 0.5)  # it is still in memory, so the next process replays it
         for _ in range(12):  # these are no crashes
             caplog.clear()
             async with process() as durable:

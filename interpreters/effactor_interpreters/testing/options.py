@@ -6,11 +6,10 @@ import argparse
 import difflib
 import inspect
 from contextlib import suppress
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import pytest
-
-from effactor._arguments import to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -130,8 +129,8 @@ def marked(item: pytest.Item) -> dict[str, Any]:
                 pytest.fail(f"pytest.mark.explore {said}", pytrace=False)
         arguments |= mark.kwargs
     for name in ("max_delay", "budget"):
-        if name in arguments:
-            arguments[name] = to_seconds(arguments[name])
+        if isinstance(arguments.get(name), timedelta):
+            arguments[name] = arguments[name].total_seconds()
     return arguments
 
 
