@@ -510,3 +510,16 @@ def test_only_the_fence_keeps_a_late_charge_from_landing_after_its_refund(
         assert ended.error is None
     else:
         assert "['refund', 'charge']" in str(ended.error)
+
+
+@on_both_servers
+def test_the_system_of_the_simulation_shares_its_actors_with_other_replicas(where: str) -> None:
+    async def scenario(sim: Simulation) -> None:
+        book = virtual(Book, "ada")
+        async with Durable(sim.system, where, [], actors=[Book]):
+            await sim.system.ask(book, Note("first"))
+            expected = await sim.system.ask(book, Read())
+        async with ActorSystem("other") as other, Durable(other, where, [], actors=[Book]):
+            assert await other.ask(book, Read()) == expected
+
+    in_three_orders(scenario)

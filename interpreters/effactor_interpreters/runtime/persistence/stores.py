@@ -49,6 +49,11 @@ class Stores(Part):
             return None
         return self.at("ActorSystem", self.default_path)
 
+    def prefer(self, store: Store) -> None:
+        """Take a store in place of the one at `default_path`, unless that is in use already."""
+        if self.default_path is not None and "own" not in vars(self):
+            self.own = store
+
     @property
     def current(self) -> Store | None:
         """Where persistent actors that start now keep their states."""
