@@ -101,6 +101,17 @@ TOPICS = [
     "topics dead-letters drop --all",
 ]
 KAFKA = [f"{command} --broker kafka://127.0.0.1:1" for command in TOPICS]
+STORES = [
+    "runs list {}",
+    "runs show {} a",
+    "runs result {} a",
+    "runs restart {} a",
+    "runs signal {} a b",
+    "runs cancel {} a",
+    "outbox list {}",
+    "outbox retry {} a",
+    "outbox discard {} a",
+]
 
 # Each command reports the extra in the same way. So one module meets all commands, and each other
 # module meets one command of each kind.
@@ -128,6 +139,7 @@ CASES = [
         "postgres",
         "runs prune needy.db --older-than 1 --store postgresql://127.0.0.1:1/a",
     ),
+    *(("asyncpg", "postgres", command.format("postgresql://127.0.0.1:1/a")) for command in STORES),
 ]
 
 
@@ -213,5 +225,4 @@ def test_every_command_needs_the_extra_cli(
 def test_the_table_has_every_command_that_can_need_an_extra() -> None:
     tested = [command_line for _, _, command_line in CASES]
     without = [name for name in commands() if not any(line.startswith(name) for line in tested)]
-    only_sqlite = ["list", "show", "result", "restart", "signal", "cancel"]
-    assert without == [f"runs {command}" for command in only_sqlite]
+    assert without == []

@@ -150,8 +150,8 @@ def test_a_host_that_ends_between_a_reply_and_its_saving_leaves_the_stored_state
                 end(*outcome)
                 link.kill()
 
-            def forward_once(end: Any, *what: Any) -> Any:
-                return forward(partial(end_and_kill, end), *what)
+            def forward_once(end: Any, *what: Any, **options: Any) -> Any:
+                return forward(partial(end_and_kill, end), *what, **options)
 
             link.forward = forward_once
             await asyncio.gather(ref.ask(Add(1)), return_exceptions=True)
