@@ -14,6 +14,7 @@ import sys
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
 from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
@@ -95,7 +96,8 @@ async def rows(effort: Effort) -> list[Row]:
 # ---------------------------------------------------------------- costs, beside DBOS
 
 
-class Workflows(NamedTuple):
+@dataclass(frozen=True)
+class Workflows:
     """Each function performs one run, and returns its argument.
 
     Attributes:
@@ -109,7 +111,8 @@ class Workflows(NamedTuple):
     queued: Callable[[int], Awaitable[int]]
 
 
-class Load(NamedTuple):
+@dataclass(frozen=True)
+class Load:
     """Concurrent *runs* of one workflow with one *size*, and how much cheaper ours must be."""
 
     what: str

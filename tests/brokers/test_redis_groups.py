@@ -14,6 +14,7 @@ from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import FakeClockLoop
 
 from effactor import Actor, ActorSystem, stream_agents
+from effactor._arguments import to_seconds
 from effactor.errors import MailboxFull
 from effactor.interpreters import MemoryBroker, RedisBroker, RedisMailbox
 from effactor.topics import Group, Output, Subscription, topic
@@ -146,7 +147,8 @@ def test_a_crash_counts_as_an_attempt_of_the_first_message_alone_and_leaves_noth
             stream = f"{brokers.prefix}topic:jobs:0"
             (consumers,) = await broker.session.call(("XINFO", "CONSUMERS", stream, "workers"))
             assert {each[1].decode() for each in consumers} == {"-", reader.member.name}
-            assert asyncio.get_running_loop().time() - began < workers.lease + 5  # not two leases
+            seconds = asyncio.get_running_loop().time() - began
+            assert seconds < to_seconds(workers.lease) + 5  # not two leases
             return seen, await broker.groups()
 
     seen, groups = run(main())

@@ -130,7 +130,10 @@ def fail_with(text: str) -> None:
     raise ValueError(text)
 
 
-async def test_any_text_can_be_in_a_signal_and_in_a_failure(postgres_server: PostgresNode) -> None:
+async def test_any_text_can_be_in_a_signal_and_in_a_failure(
+    postgres_server: PostgresNode, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("CRITICAL")  # pytest-xdist cannot send a report that has this text
     text = "a\0\udc80"
     main = as_main(free_signal("go").bind(lambda value: free_call(fail_with, value)))
     async with process(main, path=postgres_server.new_schema()) as durable, asyncio.timeout(60):

@@ -80,9 +80,9 @@ def test_data_and_schedule_are_shrunk_to_the_least_that_fails() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["random", "deviations", "pos", "portfolio"])
 def test_every_strategy_finds_it_by_drawing_alone(strategy: str) -> None:
-    test = settings(QUICK, max_examples=300)(seed(1)(a_test(schedules=1, strategy=strategy)))
-    _, said = notes_of(test)
-    assert "shrunk: 1 deviation from the default order" in said
+    without_shrinking_data = settings(QUICK, max_examples=300, phases=[Phase.generate])
+    error, _ = notes_of(without_shrinking_data(seed(1)(a_test(schedules=1, strategy=strategy))))
+    assert "lose some" in str(error)
 
 
 @pytest.mark.slow

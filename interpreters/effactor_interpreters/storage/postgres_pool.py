@@ -58,7 +58,7 @@ class AsyncpgConnection(Protocol):
     async def add_listener(self, channel: str, callback: Callable[..., None], /) -> None:
         """Call a function for each NOTIFY."""
 
-    def add_termination_listener(self, callback: Callable[..., None], /) -> None:
+    def add_termination_listener(self, callback: Callable[[object], None], /) -> None:
         """Call a function when the connection has ended."""
 
     def terminate(self) -> None:

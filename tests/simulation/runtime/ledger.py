@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor import Actor, ActorRef, SendOptions
+from effactor._arguments import to_seconds
 from effactor.actors import CancellationToken
 from effactor.errors import Violation
 
@@ -150,7 +151,8 @@ class Ledger:
         entry.sent = self.clock()
         if options is not None:
             entry.priority = options.priority or 0
-            entry.time_to_live = options.time_to_live
+            if options.time_to_live is not None:
+                entry.time_to_live = to_seconds(options.time_to_live)
             entry.token = options.cancellation
         self.entries[job.number] = entry
         return entry

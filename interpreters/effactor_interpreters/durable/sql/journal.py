@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
@@ -151,12 +152,13 @@ def read_page(run: str, after: int = -1, limit: int = _FIRST_PAGE_EVENTS) -> Tra
 
 async def read_events(database: Database, run: str, first: Page | None = None) -> Page:
     """Read a whole journal, with one transaction for each page that follows the *first*."""
-    page = first or await database.read(lambda: read_page(run))
+    read_first = partial(read_page, run)
+    page: Page = await database.read(read_first) if first is None else first
     events = list(page.events)
     while not page.is_last:
         following = await _page_after(database, run, page)
         if following.generation != page.generation:  # it was replaced meanwhile
-            following = await database.read(lambda: read_page(run))
+            following = await database.read(read_first)
             events.clear()
         page = following
         events += page.events

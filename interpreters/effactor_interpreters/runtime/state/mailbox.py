@@ -539,7 +539,7 @@ class MessageQueue:
         elif isfuture(result):
             self._report_on_loop(partial(_watch_delivery, delivery=result), envelope)
         elif result is not None:
-            self._report_on_loop(self._report_dropped, result)
+            self._report_on_loop(self._report_dropped, cast("Queued", result))
         if must_wake:
             self._wake_from_thread()
         if self._barriers:
