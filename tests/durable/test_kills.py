@@ -125,22 +125,22 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
         assert knocks == KNOCKS
     assert sorted(ledgers["ledger/all"][0]) == sorted(runs)
     assert owners.lines("said") == []  # no finalizer has run
-    assert owners.lines("log") == []
+    assert [line for line in owners.lines("log") if "they resume in groups" not in line] == []
     assert column(owners, "PRAGMA integrity_check") == ["ok"]
 
 
 def wait_for_the_lock(owners: Owners, name: str) -> int:
     """Start an owner, and wait until it has found the file locked."""
     pid = owners.start(lives.own, name)
-    until(lambda: owners.lines("log") or f"{name} owns" in owners.lines("said"))
+    until(lambda: {f"{name} waits", f"{name} owns"}.intersection(owners.lines("said")))
     assert f"{name} owns" not in owners.lines("said")
-    assert "owns the runs" in owners.lines("log")[0]
     return pid
 
 
 def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> None:
     first = owners.start(lives.own, "first")
-    until(lambda: owners.lines("said") and column(owners, "SELECT 1 FROM runs WHERE waits != '[]'"))
+    waiting = "SELECT 1 FROM events WHERE waits != '[]'"
+    until(lambda: owners.lines("said") and column(owners, waiting))
     with closing(sqlite3.connect(owners.path, timeout=60)) as db:
         # So that it is not paused in a transaction, which would stop all writers.
         db.execute("BEGIN IMMEDIATE")
@@ -148,7 +148,7 @@ def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> Non
     wait_for_the_lock(owners, "second")
     from_outside(owners, lambda durable: durable.signal("first", "go"))
     time.sleep(0.5)  # two more attempts of the second
-    assert owners.lines("said") == ["first owns"]
+    assert owners.lines("said") == ["first owns", "second waits"]
     assert state_of(owners, "first") == "running"
     kill(owners, first)
     until(lambda: state_of(owners, "first") == "succeeded")

@@ -213,7 +213,8 @@ class History:
             yield "error" if error.startswith(ERRORS) else "unknown error", time, time
         for repetition in trace.handled[1:]:
             has_same_id = repetition.message_id == trace.handled[0].message_id
-            yield "repeated" if has_same_id else "another id", repetition.time, repetition.time
+            word = "repeated" if has_same_id or trace.way == "topic" else "another id"
+            yield word, repetition.time, repetition.time
         if trace.accepted == inf:
             return
         name = trace.reply[0] if trace.way == "persistent" else trace.reply

@@ -120,6 +120,10 @@ async def finish_orders(unfinished: list[str]) -> None:
 
 async def own(name: str) -> None:
     async with owning() as (system, durable):
+        engine = vars(durable)["_engine"]
+        if engine.replica is None:
+            say(f"{name} waits")
+        await asyncio.to_thread(until, lambda: engine.replica)
         say(f"{name} owns")
         await durable.start(waiting(), id=name)
         await system.serve()

@@ -23,7 +23,7 @@ from effactor.interpreters import Durable
 from purchase import PRICE, Order
 
 SEATS = [f"A{number}" for number in range(400)]
-CUSTOMERS = 1000  # each sends two requests: a hold and an order
+CUSTOMERS = int(os.environ.get("CUSTOMERS", "1000"))  # each sends a hold and an order
 AT_ONCE = 16
 
 

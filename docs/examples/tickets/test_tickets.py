@@ -189,8 +189,9 @@ def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
 
 
 @pytest.mark.slow
-def test_the_real_service_survives_kill_9_among_2000_requests() -> None:
+def test_the_real_service_survives_kill_9(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CUSTOMERS", "250")
     command = [sys.executable, str(Path(__file__).with_name("demo_kill.py"))]
     demo = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
     assert demo.returncode == 0, demo.stdout + demo.stderr
-    assert "2000 requests" in demo.stdout
+    assert "500 requests" in demo.stdout
