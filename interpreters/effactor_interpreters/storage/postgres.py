@@ -48,6 +48,9 @@ _RETRY_PAUSE: Final = 0.1  # seconds
 _MAX_CONNECTIONS: Final = 10
 _URGENT_CONNECTIONS: Final = 2  # one listens for hints, and one renews the lease
 _PREPARED_STATEMENTS: Final = 200  # for each connection
+# Seconds. A plan for a small table reads all of it. A new plan sees that the table has grown, also
+# before the next ANALYZE.
+_PLAN_LIFETIME: Final = 10
 _URL: Final = re.compile(
     r"postgres(?:ql)?://(?:[^][@/?#\x80-\U0010ffff]*@)?"  # user and password
     r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+(?![^,/?]))*(?:/[\w.%-]*)?)"  # hosts and database
@@ -73,7 +76,7 @@ _END_STALLED: Final = r"""
         AND clock_timestamp() - state_change
             > substring(query FROM '^/\* effactor (\d+ ms) \*/')::interval
 """
-_CHECKS_PER_IDLE_TIMEOUT: Final = 5
+_CHECKS_PER_IDLE_TIMEOUT: Final = 2
 
 _NO_SQLSTATE: Final = ""  # the error is of the network, not of the server
 _POOLER_ADVICE: Final = f"; behind a pooler, add {_OUR_OPTION}=off to the options in the URL"
@@ -169,7 +172,12 @@ class PostgresDatabase:
         asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
         settings = _settings_of(where, url)
         cache_size = _PREPARED_STATEMENTS if settings.prepares else 0
-        create_pool = partial(asyncpg.create_pool, settings.url, statement_cache_size=cache_size)
+        create_pool = partial(
+            asyncpg.create_pool,
+            settings.url,
+            statement_cache_size=cache_size,
+            max_cached_statement_lifetime=_PLAN_LIFETIME,
+        )
         self._pool = ConnectionPool(create_pool, _MAX_CONNECTIONS)
         self._urgent_pool = ConnectionPool(create_pool, _URGENT_CONNECTIONS)
         self._notify_hints = NotifyHints(self, self._urgent_pool)

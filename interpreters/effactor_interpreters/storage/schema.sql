@@ -33,6 +33,7 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
 CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
+CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_program ON effactor_runs (program, state, started, id);
 

@@ -297,6 +297,7 @@ CREATE INDEX outbox_by_id ON outbox (id);
 CREATE INDEX runs_due ON runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL;
 CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
+CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
 CREATE INDEX replies_at ON replies (at);
