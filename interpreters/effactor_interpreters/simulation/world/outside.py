@@ -148,7 +148,7 @@ class SimulatedDatabase(SqliteDatabase):
     """Each transaction is a step of its own, so that a crash can come before it or after it."""
 
     is_file = False
-    poll_interval = math.inf  # all its users are in this process, so each hint reaches them
+    poll_interval: float = math.inf  # its users are in this process, so each hint reaches them
 
     def __init__(self, path: str, used: Callable[[], None]) -> None:
         super().__init__(path)
