@@ -42,7 +42,7 @@ from typing import TYPE_CHECKING
 
 import hanging
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from postgres_node import new_postgres
@@ -58,8 +58,7 @@ if TYPE_CHECKING:
     from sybil.typing import Evaluator
 
 
-# Shared fixtures, and the choice of the quick tests. Named here, because a second conftest.py
-# would be a second module of that name for mypy.
+# Shared fixtures, and the kinds of tests. The guides and their examples use them, too.
 pytest_plugins = [
     "worlds",
     "common",
@@ -70,18 +69,24 @@ pytest_plugins = [
     "temporal_servers",
     "plugin_sessions",
     "pytester",
-    "tiers",
+    "kinds",
+    "timing",
 ]
 
-# Only `make test-all` installs what these import; other tests fail there if it is missing.
+# `make test` does not install what these import. In the gate, other tests fail if it is missing.
 collect_ignore = [] if find_spec("pydantic_ai") else ["tests/durable_agents"]
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 
-# A deadline reads the wall clock: on a busy machine it fails a test that is right. Each run draws
-# other examples, so few are enough.
-settings.register_profile("effactor", deadline=None, max_examples=scaled(10))
+# A deadline reads the wall clock: on a busy machine it fails a test that is right. Only a campaign
+# draws new examples, so the gate has the same result each time.
+settings.register_profile("effactor", deadline=None, max_examples=scaled(10), derandomize=not SEED)
 settings.load_profile("effactor")
+
+
+def pytest_report_header() -> list[str]:
+    """Say how to repeat a campaign."""
+    return [f"campaign: to repeat it, give make SEED={SEED}"] if SEED else []
 
 
 def pytest_configure() -> None:

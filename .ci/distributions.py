@@ -1,9 +1,9 @@
 """Build the sdist and the wheel, check their files, and try each in an empty environment.
 
-It needs only Python, git and a package index. `smoke.py` is what runs in the environments.
+`make test-dist` calls it. `smoke.py` is what runs in the environments.
 """
 
-# ruff: noqa: S603 - it starts pip and git
+# ruff: noqa: S603 - it starts uv, pip and git
 
 from __future__ import annotations
 
@@ -17,6 +17,8 @@ import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
+UV = ROOT / ".venv/bin/uv"
+CONSTRAINTS = ROOT / "constraints.txt"
 # Nothing may be found in the checkout.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
 
@@ -48,18 +50,18 @@ def check_files(sdist: Path, wheel: Path) -> None:
 
 def main(folder: Path) -> None:
     """Do it all in an empty folder."""
-    run(sys.executable, "-m", "venv", "tools", cwd=folder)
-    tools = folder / "tools/bin/python"
-    run(tools, "-m", "pip", "install", "build", cwd=folder)
     # The wheel is built from the sdist, as for a release.
-    run(tools, "-m", "build", "--outdir", "dist", ROOT, cwd=folder)
+    run(UV, "build", "--build-constraints", CONSTRAINTS, "--out-dir", "dist", ROOT, cwd=folder)
     [sdist], [wheel] = folder.glob("dist/*.tar.gz"), folder.glob("dist/*.whl")
     check_files(sdist, wheel)
     shutil.copy(ROOT / ".ci/smoke.py", folder)
-    for name, file in (("wheel", wheel), ("sdist", sdist)):
+    # Users need no uv: pip installs the sdist, as it does a checkout.
+    pip = (sys.executable, "-m", "pip", "--python", "sdist/bin/python", "install", "--no-compile")
+    uv = (UV, "pip", "install", "--python", "wheel")
+    for name, file, installer in (("wheel", wheel, uv), ("sdist", sdist, pip)):
         run(sys.executable, "-m", "venv", "--without-pip", name, cwd=folder)
         python = folder / name / "bin/python"
-        install = (tools, "-m", "pip", "--python", python, "install", "--no-compile")
+        install = (*installer, "--constraint", CONSTRAINTS)
         run(*install, file, cwd=folder)
         run(python, "-W", "error", "smoke.py", cwd=folder)
         run(*install, "effactor[cli]", "pytest", cwd=folder)

@@ -10,7 +10,6 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from benchmarks.actors import Awaited, Get, classic_direct
-from benchmarks.by_hand import LeastSystem
 from benchmarks.classic import stop_all
 from benchmarks.crowds import crowds
 from benchmarks.measuring import Case, Effort, Row, compare, speedup
@@ -128,8 +127,8 @@ async def to_many(effort: Effort, system: ActorSystem) -> list[Row]:
 async def lives(effort: Effort, system: ActorSystem) -> list[Row]:
     actors = 5000  # in a quick run too
 
-    async def spawn_and_stop(system: ActorSystem | LeastSystem) -> None:
-        refs: list[Any] = [await system.spawn(Awaited) for _ in range(actors)]
+    async def spawn_and_stop() -> None:
+        refs = [await system.spawn(Awaited) for _ in range(actors)]
         for ref in refs:
             await ref.stop()
         for ref in refs:
@@ -157,17 +156,14 @@ async def lives(effort: Effort, system: ActorSystem) -> list[Row]:
 
     measured = await compare(
         effort,
-        Case("effactor", actors, lambda: spawn_and_stop(system)),
-        Case("by hand", actors, lambda: spawn_and_stop(LeastSystem())),
+        Case("effactor", actors, spawn_and_stop),
         Case("classic", actors, classic_start_and_stop),
         Case("short", actors, short_lives),
         Case("classic short", actors, classic_short_lives),
     )
     what = f"spawn, stop and join of {actors:,} actors"
-    least = "the same by hand, with nothing else in it"
     short = f"{actors:,} actors one after another: spawn, an ask, stop, join"
     return [
-        speedup(TOPIC, what, measured, "effactor", "classic", 4),  # by hand it is 12
-        speedup(TOPIC, least, measured, "by hand", "classic"),
+        speedup(TOPIC, what, measured, "effactor", "classic", 4),
         speedup(TOPIC, short, measured, "short", "classic short"),
     ]

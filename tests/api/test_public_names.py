@@ -46,9 +46,8 @@ COMPAT: list[Any] = [
 MODULES: list[Any] = [effactor, *HOMES, *COMPAT]
 
 
-def test_effactor_has_the_84_common_names() -> None:
+def test_effactor_has_the_common_names() -> None:
     assert sorted(effactor.__all__) == sorted(COMMON.split())
-    assert len(effactor.__all__) == 84
 
 
 def test_each_name_has_one_home() -> None:

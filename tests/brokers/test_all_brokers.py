@@ -17,8 +17,9 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from redis_servers import VirtualTime, new_prefix
+from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, handler, pool

@@ -10,9 +10,10 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from redis_servers import VirtualTime, new_prefix
 from table_workers import Replica, Site
+from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel

@@ -30,7 +30,8 @@ import confluent_kafka
 import confluent_kafka.admin
 import pytest
 from kafka_node import PASSWORD, USER
-from kafka_servers import new_name, until
+from kafka_servers import new_name
+from waiting import until
 from worlds import Simulated
 
 from effactor import Actor, ActorSystem

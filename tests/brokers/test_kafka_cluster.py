@@ -26,7 +26,8 @@ from kafka_cluster import (
     new_secured_cluster,
 )
 from kafka_node import PASSWORD
-from kafka_servers import new_name, until
+from kafka_servers import new_name
+from waiting import until
 
 from effactor import ActorSystem
 from effactor.interpreters import KafkaBroker

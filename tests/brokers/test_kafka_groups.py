@@ -16,8 +16,9 @@ from unittest.mock import Mock, patch
 import confluent_kafka
 import confluent_kafka.admin
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from table_workers import Replica, Site, TableWorker
+from waiting import until
 
 from effactor import ActorSystem
 from effactor.errors import Unencodable

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from urllib.request import urlopen
 
 import pytest
-from redis_servers import Proxy, RedisServer, VirtualTime, block_until, free_port, new_prefix
+from redis_servers import Proxy, RedisServer, VirtualTime, free_port, new_prefix
+from waiting import block_until, until
 from worlds import FakeClockLoop
 
 import effactor_interpreters
@@ -53,11 +54,6 @@ def run(main: Coroutine[Any, Any, Any]) -> Any:
 
 def run_live(main: Coroutine[Any, Any, Any]) -> Any:
     return asyncio.run(asyncio.wait_for(main, 60))
-
-
-async def until(is_true: Callable[[], object]) -> None:
-    while not is_true():  # noqa: ASYNC110 - a log has no event
-        await asyncio.sleep(0.01)
 
 
 async def take(loop: Any, count: int) -> list[int]:

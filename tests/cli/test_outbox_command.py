@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from accounts import Account, Statement, Transfer
-from lives import until
+from waiting import until
 
 from effactor import ActorSystem, virtual
 from effactor_interpreters.runtime.outbox import channel_delivery

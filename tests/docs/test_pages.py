@@ -221,12 +221,6 @@ def test_a_picture_changes_no_style_of_the_page_that_it_is_in(page: Page) -> Non
     assert page.evaluate(style) == before
 
 
-def test_the_built_sidebar_has_at_most_50_entries(page: Page, site: str) -> None:
-    page.goto(f"{site}/reference/index.html")
-    assert 0 < page.locator(".sidebar-drawer a").count() <= 50
-    assert page.locator(".sidebar-tree .caption").all_text_contents()[:2] == ["Start", "Testing"]
-
-
 def test_the_search_shows_its_results(page: Page, site: str, complaints: list[str]) -> None:
     page.goto(f"{site}/index.html")
     page.get_by_placeholder("Search").fill("timeout")

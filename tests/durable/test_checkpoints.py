@@ -10,20 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
-from lives import (
-    DAY,
-    Book,
-    BusyError,
-    Engine,
-    Note,
-    as_main,
-    life,
-    process,
-    simulated,
-    ticking,
-    until,
-)
+from lives import DAY, Book, BusyError, Engine, Note, as_main, life, process, simulated, ticking
 from temporal_servers import connected
+from waiting import until
 
 from effactor import (
     Actor,

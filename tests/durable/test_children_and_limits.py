@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import also_under_run_free, on_every_engine
-from lives import DAY, BusyError, Engine, ticking, until, waits
+from lives import DAY, BusyError, Engine, ticking, waits
+from waiting import until
 
 from effactor import (
     ActorSystem,

@@ -9,9 +9,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import BusyError, Engine, as_main, ticking, until, waits
+from lives import BusyError, Engine, as_main, ticking, waits
 from temporal_servers import connected, replay
 from temporalio.api.workflowservice import v1 as service
+from waiting import until
 
 from effactor import (
     ActorSystem,

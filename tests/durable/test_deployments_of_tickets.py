@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from lives import until
+from waiting import until
 
 import demo_kill
 from demo_kill import SEATS, Crowd, unfinished_payments, url, uvicorn

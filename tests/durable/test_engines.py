@@ -17,8 +17,9 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
-from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, slow, ticking, until
+from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, slow, ticking
 from temporal_servers import connected, replay
+from waiting import until
 
 from effactor import (
     Actor,

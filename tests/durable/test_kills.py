@@ -21,7 +21,8 @@ import owners as lives
 import pytest
 from effort import scaled
 from lives import outsider
-from owners import AT_ONCE, KILLED_ITSELF, Owners, order, until
+from owners import AT_ONCE, KILLED_ITSELF, Owners, order
+from waiting import block_until
 from workload import KNOCKS
 
 from effactor import Succeeded
@@ -63,14 +64,14 @@ def state_of(owners: Owners, run: str) -> str:
 
 def let_go(owners: Owners, run: str) -> None:
     from_outside(owners, lambda durable: durable.signal(run, "go"))
-    until(lambda: state_of(owners, run) == "succeeded")
+    block_until(lambda: state_of(owners, run) == "succeeded")
 
 
 def wait_for_steps(owners: Owners, pid: int, more: int) -> None:
     """Wait until a process has stored more steps."""
     sql = "SELECT count(*) FROM events WHERE kind = 'step'"
     enough = column(owners, sql)[0] + more
-    until(lambda: column(owners, sql)[0] >= enough or owners.has_ended(pid))
+    block_until(lambda: column(owners, sql)[0] >= enough or owners.has_ended(pid))
     assert not owners.has_ended(pid)
 
 
@@ -101,7 +102,7 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
         wait_for_steps(owners, pid, random.randint(1, 10 * AT_ONCE))
         time.sleep(random.uniform(0, 0.02))  # not always right after a commit
         # A run that ends is replaced one commit later.
-        until(lambda: len(rows(owners, running)) == AT_ONCE)
+        block_until(lambda: len(rows(owners, running)) == AT_ONCE)
         assert kill(owners, pid, how) == (0 if is_orderly else -how)
         stored = check_the_life(calls)
         unfinished = column(owners, running)
@@ -132,7 +133,7 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
 def wait_for_the_lock(owners: Owners, name: str) -> int:
     """Start an owner, and wait until it has found the file locked."""
     pid = owners.start(lives.own, name)
-    until(lambda: {f"{name} waits", f"{name} owns"}.intersection(owners.lines("said")))
+    block_until(lambda: {f"{name} waits", f"{name} owns"}.intersection(owners.lines("said")))
     assert f"{name} owns" not in owners.lines("said")
     return pid
 
@@ -140,7 +141,7 @@ def wait_for_the_lock(owners: Owners, name: str) -> int:
 def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> None:
     first = owners.start(lives.own, "first")
     waiting = "SELECT 1 FROM events WHERE waits != '[]'"
-    until(lambda: owners.lines("said") and column(owners, waiting))
+    block_until(lambda: owners.lines("said") and column(owners, waiting))
     with closing(sqlite3.connect(owners.path, timeout=60)) as db:
         # So that it is not paused in a transaction, which would stop all writers.
         db.execute("BEGIN IMMEDIATE")
@@ -151,19 +152,19 @@ def test_a_paused_owner_keeps_its_runs_until_it_is_killed(owners: Owners) -> Non
     assert owners.lines("said") == ["first owns", "second waits"]
     assert state_of(owners, "first") == "running"
     kill(owners, first)
-    until(lambda: state_of(owners, "first") == "succeeded")
+    block_until(lambda: state_of(owners, "first") == "succeeded")
 
 
 def test_a_forked_child_neither_frees_nor_keeps_the_lock(owners: Owners) -> None:
     first = owners.start(lives.fork)
-    until(lambda: "the child lives" in owners.lines("said"))
+    block_until(lambda: "the child lives" in owners.lines("said"))
     second = wait_for_the_lock(owners, "second")
     wait_for_steps(owners, first, 3)
     kill(owners, first)
-    until(lambda: "second owns" in owners.lines("said"))
+    block_until(lambda: "second owns" in owners.lines("said"))
     wait_for_steps(owners, second, 3)
     (owners.folder / "end").touch()
-    until(lambda: "the child ends" in owners.lines("said"))
+    block_until(lambda: "the child ends" in owners.lines("said"))
     wait_for_steps(owners, second, 3)
     let_go(owners, "after the fork")
     assert kill(owners, second, signal.SIGTERM) == 0
@@ -185,7 +186,7 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
     for starts in 1, 2:  # it stays stuck, also if the cause is gone
         (owners.folder / "log").unlink()
         pid = owners.start(lives.own, "other")
-        until(lambda: owners.lines("log"))
+        block_until(lambda: owners.lines("log"))
         wait_for_steps(owners, pid, 10)
         assert column(owners, stuck) == ["killer"]
         assert "its process has ended 10 times" in owners.lines("log")[-1]
@@ -201,7 +202,7 @@ def test_a_run_that_kills_its_process_is_stuck_at_the_tenth_resume(
 
 def test_a_full_disk_gives_one_error_and_loses_nothing(owners: Owners) -> None:
     pid = owners.start(lives.fill_the_disk, 30)
-    until(lambda: "running" in owners.lines("said") or owners.has_ended(pid))
+    block_until(lambda: "running" in owners.lines("said") or owners.has_ended(pid))
     *performed, of_run, of_signal, of_start, _ = owners.lines("said")
     assert 0 < len(performed) < 30
     assert of_signal == of_run

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import on_engines
-from lives import DAY, BusyError, Engine, as_main, engine_of, events_of, process, simulated, until
+from lives import DAY, BusyError, Engine, as_main, engine_of, events_of, process, simulated
+from waiting import until
 
 from effactor import (
     Do,

@@ -14,12 +14,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 from every_engine import on_engines
-from lives import Book, Engine, Knock, as_main, engine_of, simulated, until, waits
+from lives import Book, Engine, Knock, as_main, engine_of, simulated, waits
 from meters import Meters
 from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
 from prometheus_client import REGISTRY, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
+from waiting import until
 
 from effactor import (
     ActorSystem,

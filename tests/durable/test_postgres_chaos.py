@@ -11,7 +11,6 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 
 import pytest
 from effort import scaled
-from lives import until
 from pgbouncer_node import behind_pgbouncer
 from postgres_node import PASSWORD, USER, PostgresNode, new_postgres
 from real_replicas import (
@@ -24,6 +23,7 @@ from real_replicas import (
     new_launcher,
     retrying,
 )
+from waiting import until
 
 REPLICAS = 3
 LEASE = 1.5  # seconds

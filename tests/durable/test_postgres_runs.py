@@ -12,7 +12,8 @@ import postgres_node
 import pytest
 from faulty_network import FaultyNetwork
 from kafka_servers import new_name
-from lives import DAY, as_main, engine_of, outsider, process, until
+from lives import DAY, as_main, engine_of, outsider, process
+from waiting import until
 
 from effactor import Do, free_call, free_signal, program, pure
 from effactor._arguments import imported

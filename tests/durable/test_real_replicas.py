@@ -18,7 +18,6 @@ from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM, Signals
 
 import httpx
 import pytest
-from lives import until
 from postgres_node import PostgresNode
 from real_replicas import (
     LONG_LEASE,
@@ -39,6 +38,7 @@ from replica_programs import (
     outcome_of,
     through,
 )
+from waiting import until
 
 from effactor.errors import RunStuck
 

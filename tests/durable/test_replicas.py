@@ -24,8 +24,8 @@ from lives import (
     process,
     simulated,
     slow,
-    until,
 )
+from waiting import until
 
 from effactor import (
     ActorSystem,

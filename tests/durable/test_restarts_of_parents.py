@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import on_engines
-from lives import BusyError, Engine, as_main, events_of, process, simulated, until
+from lives import BusyError, Engine, as_main, events_of, process, simulated
+from waiting import until
 
 from effactor import Do, free_call, free_run, free_signal, free_sleep, gather, program
 from effactor.coordination import Limit

@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Engine, as_main, slow, ticking, until, waits
+from lives import DAY, Engine, as_main, slow, ticking, waits
 from temporal_servers import connected
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
@@ -21,6 +21,7 @@ from temporalio.converter import DataConverter, PayloadCodec, WithSerializationC
 from temporalio.exceptions import ActivityError
 from temporalio.worker import Worker
 from typing_extensions import override
+from waiting import until
 
 from effactor import Do, Succeeded, free_call, free_run, free_signal, gather, program
 from effactor.coordination import Limit

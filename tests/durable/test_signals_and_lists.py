@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 from every_engine import on_every_engine
-from lives import BusyError, Engine, ticking, until
+from lives import BusyError, Engine, ticking
+from waiting import until
 
 from effactor import Do, free_call, free_signal, program
 from effactor.errors import RunCancelled

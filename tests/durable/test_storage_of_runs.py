@@ -11,18 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from effort import scaled
-from lives import (
-    DAY,
-    as_main,
-    engine_of,
-    events_of,
-    life,
-    outsider,
-    process,
-    simulated,
-    slow,
-    until,
-)
+from lives import DAY, as_main, engine_of, events_of, life, outsider, process, simulated, slow
+from waiting import until
 
 from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, program, pure
 from effactor.errors import RunCancelled, RunStuck

@@ -16,19 +16,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import (
-    DAY,
-    Book,
-    BusyError,
-    Engine,
-    Read,
-    as_main,
-    process,
-    simulated,
-    slow,
-    ticking,
-    until,
-)
+from lives import DAY, Book, BusyError, Engine, Read, as_main, process, simulated, slow, ticking
 from temporal_node import new_temporal
 from temporal_servers import connected, replay
 from temporalio import activity
@@ -36,6 +24,7 @@ from temporalio.client import Client, WorkflowExecutionStatus
 from temporalio.service import RetryConfig
 from temporalio.worker import ActivityInboundInterceptor, Interceptor
 from typing_extensions import override
+from waiting import until
 
 from durable_shop import ACTORS, place
 from effactor import (

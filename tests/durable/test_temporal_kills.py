@@ -11,9 +11,10 @@ from uuid import uuid4
 
 import temporal_worker
 from effort import scaled
-from lives import Read, ticking, until
+from lives import Read, ticking
 from temporal_servers import replay
 from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeouts
+from waiting import until
 
 from effactor import ActorSystem
 from effactor.interpreters import Durable

@@ -16,7 +16,7 @@ from uuid import UUID, uuid4
 import pydantic_ai
 import pytest
 from endpoints import served
-from lives import DAY, as_main, process, until
+from lives import DAY, as_main, process
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -50,6 +50,7 @@ from pydantic_ai.models.instrumented import InstrumentationSettings
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 from typing_extensions import override
+from waiting import until
 
 from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal, pool, virtual
 from effactor.agents import AgentSystem, PydanticAgent, StreamEvent, Task

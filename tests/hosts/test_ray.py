@@ -9,13 +9,13 @@ import re
 import socket
 import subprocess
 import sys
-from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import pytest
 from ray_cluster import INSIDE, add_node, isolated, two_nodes
+from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, pool
 from effactor.errors import AskLost
@@ -36,12 +36,6 @@ def process(pid: int) -> Any:
 
 def lives(pid: int) -> bool:
     return Path(f"/proc/{pid}").exists()
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110 - another process has no event
-            await asyncio.sleep(0.05)
 
 
 class Probe(Actor[object]):

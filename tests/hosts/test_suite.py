@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from host_engines import engine, killer, link_of, on_hosts, until
+from host_engines import engine, killer, link_of, on_hosts
 from placed_actors import (
     NEWS,
     PID,
@@ -33,6 +33,7 @@ from placed_actors import (
     TwoArguments,
     Urgent,
 )
+from waiting import until
 
 from effactor import (
     Actor,

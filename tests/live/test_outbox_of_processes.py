@@ -10,7 +10,7 @@ from pathlib import Path
 import accounts
 import pytest
 from accounts import Account, Statement, Transfer
-from lives import until
+from waiting import until
 
 from effactor import ActorSystem, virtual
 from effactor_interpreters.runtime.outbox import courier

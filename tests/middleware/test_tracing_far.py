@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Any
 from unittest.mock import ANY
 
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from opentelemetry import trace
 from opentelemetry.trace import SpanKind
 from redis_servers import new_prefix
 from temporal_servers import replay
 from traced import Traced
+from waiting import until
 
 from effactor import Actor, ActorSystem, Do, free_call, free_signal, gather, handler, program
 from effactor.interpreters import (

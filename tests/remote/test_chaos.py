@@ -40,7 +40,8 @@ from chaos_history import (
 from chaos_worker import LATE, LEASE, SESSION_TIMEOUT, SLOTS, STREAMS, TICK, deposit, live
 from effort import scaled
 from owners import Owners
-from redis_servers import Proxy, RedisServer, block_until
+from redis_servers import Proxy, RedisServer
+from waiting import block_until
 
 from effactor import ActorSystem
 

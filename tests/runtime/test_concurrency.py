@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from common import Run, outcome, until
+from common import Run, outcome
+from waiting import until
 
 from effactor import (
     Actor,

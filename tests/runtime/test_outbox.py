@@ -11,7 +11,8 @@ from unittest import mock
 
 import pytest
 from accounts import Account, Credit, Statement, Transfer
-from lives import DAY, until
+from lives import DAY
+from waiting import until
 from worlds import in_one_of_each
 
 from effactor import (

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from common import outcome, until
+from common import outcome
+from waiting import until
 
 from effactor import (
     Actor,

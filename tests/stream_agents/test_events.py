@@ -6,13 +6,14 @@ import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
+from waiting import until
 
 from effactor.errors import MessageDropped
 from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator
 
     from worlds import World
 
@@ -28,13 +29,6 @@ class Transfer(Record):
 class Named(NamedTuple):
     account: str
     amount: int
-
-
-async def until(holds: Callable[[], object]) -> None:
-    while True:
-        if holds():
-            return
-        await asyncio.sleep(0.1)
 
 
 def test_an_event_whose_handler_failed_comes_again(world: World) -> None:

@@ -10,7 +10,7 @@ import os
 import signal
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import AsyncExitStack, ExitStack
 from subprocess import PIPE, Popen
 from typing import Final
@@ -20,6 +20,7 @@ import pytest
 from counting_worker import PARTITIONS, Counted, Sale, Shop, connect
 from kafka_servers import new_name
 from redis_servers import RedisServer
+from waiting import until
 
 from effactor.stream_agents import App, StreamT
 
@@ -33,12 +34,6 @@ ITEMS: Final = 100
 def processes() -> Iterator[ExitStack]:
     with ExitStack() as stack:
         yield stack
-
-
-async def until(is_true: Callable[[], object]) -> None:
-    async with asyncio.timeout(120):
-        while not is_true():  # noqa: ASYNC110 - other processes have no event
-            await asyncio.sleep(0.1)
 
 
 async def test_three_workers_count_exactly_once_across_two_kills_and_a_long_pause(

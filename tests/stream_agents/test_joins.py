@@ -14,9 +14,10 @@ import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from redis_servers import VirtualTime, new_prefix
 from typing_extensions import override
+from waiting import until
 from worlds import ONE_OF_EACH, marks_of
 
 from effactor.errors import MessageDropped

@@ -6,7 +6,8 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from deployments import Deployment, eventually, reason_for_end
+from deployments import Deployment, reason_for_end
+from waiting import eventually
 from worlds import in_one_world
 
 from effactor import Program, free_sleep, pure

@@ -9,7 +9,8 @@ from dataclasses import make_dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from deployments import Deployment, eventually, reason_for_end
+from deployments import Deployment, reason_for_end
+from waiting import eventually
 from worlds import Simulated
 
 from effactor.interpreters import MemoryBroker

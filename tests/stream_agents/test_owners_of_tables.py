@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from deployments import eventually
+from waiting import eventually
 from worlds import in_one_world
 
 from effactor.interpreters import MemoryBroker

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
 from held_commits import HeldCommits, stored_entries
-from kafka_servers import new_name, until
+from kafka_servers import new_name
+from waiting import until
 from worlds import Simulated
 
 from effactor import free_call

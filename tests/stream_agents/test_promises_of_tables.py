@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import deployments
 import pytest
-from deployments import Deploy, Deployment, eventually, reason_for_end
+from deployments import Deploy, Deployment, reason_for_end
+from waiting import eventually
 
 from effactor.errors import Undecodable
 from effactor.interpreters import KafkaBroker

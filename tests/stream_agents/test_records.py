@@ -9,8 +9,9 @@ from datetime import UTC, datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
 from redis_servers import VirtualTime, new_prefix
+from waiting import until
 from worlds import WORLDS, in_one_world, marks_of
 
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel

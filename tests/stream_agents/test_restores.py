@@ -12,10 +12,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
-from deployments import Deployment, eventually, reason_for_end
+from deployments import Deployment, reason_for_end
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from typing_extensions import override
+from waiting import eventually
 from worlds import in_one_of_each
 
 from effactor.interpreters import MemoryBroker, trace_messages

@@ -11,7 +11,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from kafka_servers import new_name, until
+from kafka_servers import new_name
+from waiting import until
 
 from effactor.errors import Unencodable
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel

@@ -13,7 +13,8 @@ from effort import scaled
 from held_commits import stored_entries
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from kafka_servers import new_name, until
+from kafka_servers import new_name
+from waiting import until
 from worlds import in_one_of_each
 
 from effactor.errors import MessageDropped

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -108,14 +108,6 @@ async def outcome(ask: Awaitable[Any]) -> Any:
         return await ask
     except Exception as error:
         return error
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    for _ in range(10_000):
-        if condition():
-            return
-        await asyncio.sleep(0.1)
-    raise AssertionError(condition)
 
 
 def refused(*parts: str) -> Any:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from functools import partial
-from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
 from kafka_servers import new_name
 from redis_servers import VirtualTime, new_prefix
+from waiting import eventually
 from worlds import ONE_OF_EACH
 
 from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
@@ -60,21 +60,6 @@ class Deployment:
                 await scenario(self)
         finally:
             loop.set_exception_handler(handler)
-
-
-async def eventually(read: Callable[[], object], expected: object = True) -> None:  # noqa: FBT002
-    """Wait until a function, `def` or `async def`, returns what is expected."""
-    found: object = None
-    with suppress(TimeoutError):
-        async with asyncio.timeout(100):
-            while True:
-                found = read()
-                if isawaitable(found):
-                    found = await found
-                if found == expected:
-                    return
-                await asyncio.sleep(0.05)
-    assert found == expected
 
 
 async def reason_for_end(app: App) -> str:

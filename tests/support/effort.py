@@ -1,14 +1,17 @@
-"""How much the tests search: one setting for schedules, generated examples and depths.
-
-`EFFACTOR_SCHEDULES` is a factor. It is 1 in `.ci/run`, and 10 before a release.
-"""
+"""How much the tests search, and from which seed. `make campaign` sets both; the gate neither."""
 
 import os
 from typing import Final
 
 FACTOR: Final = int(os.environ.get("EFFACTOR_SCHEDULES", "1"))
+SEED: Final = int(os.environ.get("EFFACTOR_SEED", "0"))
 
 
 def scaled(amount: int) -> int:
-    """Multiply the amount that `.ci/run` uses by the factor."""
+    """Multiply the amount that the gate uses by the factor."""
     return amount * FACTOR
+
+
+def seeds(count: int) -> range:
+    """Return so many seeds in the gate, and more and other ones in a campaign."""
+    return range(SEED, SEED + scaled(count))

@@ -104,8 +104,3 @@ async def killer(
     if isinstance(host, SimulatedHost):  # it has no process of its own
         return host.kill
     return lambda: os.kill(process, signal.SIGKILL)
-
-
-async def until(condition: Callable[[], object]) -> None:
-    while not condition():  # noqa: ASYNC110 - there is no event for it
-        await asyncio.sleep(0.005)

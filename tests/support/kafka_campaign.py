@@ -21,7 +21,8 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
 from campaign_worker import APP, WINDOW, ClosedWindow, Counted, Order, Pair, Payment
-from kafka_cluster import SecuredCluster, acls_of_the_guide, kafka, wait_for
+from kafka_cluster import SecuredCluster, acls_of_the_guide, kafka
+from waiting import block_until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -293,7 +294,7 @@ class Campaign:
             return is_true()
 
         began = monotonic()
-        wait_for(is_reached, what, 300)
+        block_until(is_reached, what, 300)
         print(f"{monotonic() - began:5.1f} s until {what}")  # noqa: T201 - shown after a failure
 
 

@@ -11,15 +11,15 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import confluent_kafka
 import confluent_kafka.admin
 from kafka_node import PASSWORD, USER, KafkaProcess, free_addresses
+from waiting import block_until
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Mapping
+    from collections.abc import Generator, Iterable, Mapping
 
 kafka: Final[Any] = confluent_kafka
 kafka_admin: Final[Any] = confluent_kafka.admin
@@ -82,15 +82,6 @@ def _constant(words: str) -> str:
     return re.sub(r" |(?<=[a-z])(?=[A-Z])", "_", words).upper()
 
 
-def wait_for(is_true: Callable[[], object], what: str, seconds: float = 120) -> None:
-    """Wait for other processes."""
-    deadline = monotonic() + seconds
-    while not is_true():
-        if monotonic() > deadline:
-            raise TimeoutError(f"waited for {seconds} s until {what}")
-        sleep(0.05)
-
-
 class SecuredCluster:
     """The nodes, and what their operator does. Apps connect to `address` with `login()`."""
 
@@ -123,7 +114,7 @@ class SecuredCluster:
         with ThreadPoolExecutor() as threads:  # no node is ready before a majority runs
             list(threads.map(KafkaProcess.start, down))
         if down:
-            wait_for(self._is_in_sync, "all replicas are in sync")
+            block_until(self._is_in_sync, "all replicas are in sync")
 
     def stop(self) -> None:
         """Kill all nodes."""
@@ -199,7 +190,7 @@ class SecuredCluster:
             up = [number for number, node in self.nodes.items() if node.is_up]
             return all(self.partitions(node).keys() >= set(topics) for node in up)
 
-        wait_for(are_known, f"all nodes know {topics}")
+        block_until(are_known, f"all nodes know {topics}")
 
     def _is_in_sync(self) -> bool:
         partitions = [each for topic in self.partitions().values() for each in topic]

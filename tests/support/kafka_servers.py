@@ -5,7 +5,6 @@ A start costs several seconds of processor time: share `kafka_server` where a te
 
 from __future__ import annotations
 
-import asyncio
 import os
 from typing import TYPE_CHECKING
 from uuid import uuid4
@@ -20,13 +19,6 @@ if TYPE_CHECKING:
 def new_name() -> str:
     """Return a name for topics, groups and apps that no other test or run has used."""
     return f"test-{uuid4().hex[:12]}"
-
-
-async def until(is_true: Callable[[], object]) -> None:
-    """Wait for a condition, by the real clock or a virtual one."""
-    async with asyncio.timeout(100):
-        while not is_true():  # noqa: ASYNC110 - most conditions have no event
-            await asyncio.sleep(0.02)
 
 
 @pytest.fixture(scope="session")

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
 from uuid import uuid4
+
+from waiting import until
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
 from effactor.interpreters import Durable, simulate
@@ -127,18 +128,6 @@ def engine_of(durable: Durable) -> SqlEngine:
 async def events_of(durable: Durable, run: str = "r") -> list[JournalEvent]:
     """Read the journal of a run on SQLite."""
     return (await engine_of(durable).events(run)).events
-
-
-async def until(is_true: Callable[[], Any]) -> None:
-    """Wait for a condition, which may be async."""
-    async with asyncio.timeout(100):
-        while True:
-            answer = is_true()
-            if inspect.isawaitable(answer):
-                answer = await answer
-            if answer:
-                return
-            await asyncio.sleep(0.05)
 
 
 async def waits(durable: Durable, run: str, text: str) -> None:

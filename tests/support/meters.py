@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from typing import Any
 
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+from waiting import eventually
 
 
 class Meters:
@@ -32,9 +32,4 @@ class Meters:
 
     async def until(self, name: str, expected: dict[str, int]) -> None:
         """Collect in another thread, as an exporter does, until the values are as expected."""
-        found = None
-        with suppress(TimeoutError):
-            async with asyncio.timeout(100):
-                while (found := await asyncio.to_thread(self.values, name)) != expected:  # noqa: ASYNC110
-                    await asyncio.sleep(0.01)
-        assert found == expected
+        await eventually(lambda: asyncio.to_thread(self.values, name), expected)

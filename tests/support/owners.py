@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 from uuid import uuid4
 
 from lives import engine_of
+from waiting import block_until
 from workload import HANDLERS, Ledger, everything
 
 from effactor import ActorSystem, Do, free_call, free_signal, free_sleep, program
@@ -124,7 +125,7 @@ async def own(name: str) -> None:
         engine = engine_of(durable)
         if engine.replica is None:
             say(f"{name} waits")
-        await asyncio.to_thread(until, lambda: engine.replica)
+        await asyncio.to_thread(block_until, lambda: engine.replica)
         say(f"{name} owns")
         await durable.start(waiting(), id=name)
         await system.serve()
@@ -217,13 +218,6 @@ def serve(lives: dict[str, Any]) -> None:
     os.killpg(0, signal.SIGKILL)  # the test has ended, or pytest has died
 
 
-def until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true"
-        time.sleep(0.005)
-
-
 class Owners:
     """Starts processes in a folder. Closing it kills all that are left."""
 
@@ -255,7 +249,7 @@ class Owners:
         return self._codes[pid] is not None
 
     def exit_code(self, pid: int) -> int | None:
-        until(lambda: self.has_ended(pid))
+        block_until(lambda: self.has_ended(pid))
         return self._codes[pid]
 
     def lines(self, name: str) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from kafka_servers import until
+from waiting import until
 
 from effactor import ActorSystem
 from effactor.topics import Subscription, topic

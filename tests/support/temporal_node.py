@@ -17,7 +17,7 @@ import subprocess
 import sys
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from tempfile import TemporaryFile
+from tempfile import TemporaryDirectory, TemporaryFile
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, Final
 from uuid import uuid4
@@ -42,18 +42,21 @@ _SETTINGS: Final = (
 
 def _program() -> str | None:
     """Find the server's program."""
-    installed = [*FOLDER.glob("bin/temporal"), *FOLDER.glob("temporal-cli-*")]
-    return shutil.which("temporal") or next(map(str, installed), None)
+    return shutil.which("temporal") or next(map(str, FOLDER.glob("temporal-cli-*")), None)
 
 
 def install() -> None:
     """Get the program, unless it is there: from conda-forge, or else as Temporal's SDK does."""
+    FOLDER.mkdir(parents=True, exist_ok=True)
     micromamba = shutil.which("micromamba")
     if _program() is None and micromamba is not None:
-        command = [micromamba, "create", "-qy", "-p", str(FOLDER), "-c", "conda-forge"]
-        subprocess.run([*command, "temporalio-cli"], check=False)
+        # The program gets its place only when it is complete, so an interruption does no harm.
+        with TemporaryDirectory(dir=FOLDER) as temporary:
+            prefix = Path(temporary, "conda")
+            command = [micromamba, "create", "-qy", "-p", str(prefix), "-c", "conda-forge"]
+            if subprocess.call([*command, "temporalio-cli"]) == 0:
+                (prefix / "bin/temporal").rename(FOLDER / "temporal-cli-conda")
     if _program() is None:
-        FOLDER.mkdir(parents=True, exist_ok=True)
         asyncio.run(_download())
 
 

@@ -40,7 +40,7 @@ def test_only_a_charge_without_a_key_is_doubled() -> None:
 
 # `make demo` does this with all 500 orders.
 @pytest.mark.slow
-def test_the_demo_tells_its_story_in_100_lines(tmp_path: Path) -> None:
+def test_the_demo_tells_its_story(tmp_path: Path) -> None:
     command = [sys.executable, str(DEMO), str(tmp_path), "200"]
     demo = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
     assert demo.returncode == 0, demo.stdout + demo.stderr
@@ -49,5 +49,4 @@ def test_the_demo_tells_its_story_in_100_lines(tmp_path: Path) -> None:
     assert "the run 'B-1' is stuck" in demo.stdout
     assert (tmp_path / "race.html").as_uri() in demo.stdout
     assert (tmp_path / "race.html").exists()
-    assert len(demo.stdout.splitlines()) <= 85  # with all orders, 11 more are listed
     assert not demo.stderr

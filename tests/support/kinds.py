@@ -1,0 +1,93 @@
+"""The kind of a test decides when it runs. The root conftest.py loads this.
+
+pyproject.toml describes the marks `search`, `process` and `campaign`. `make test` runs the tests
+that have none of them, and the gate all but `campaign`. `make campaign` runs the parts below.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import pytest
+from hypothesis import is_hypothesis_test
+
+SERVERS: Final = {
+    "redis_server",
+    "start_redis",
+    "kafka_server",
+    "start_kafka",
+    "secured_cluster",
+    "postgres_server",
+    "temporal_server",
+}
+"""The fixtures that start a server."""
+
+FOLDERS_OF_PARTS: Final = {
+    "sql": ("tests/cli", "tests/durable", "tests/durable_agents", "tests/storage"),
+    "streams": (
+        *("tests/brokers", "tests/remote", "tests/stream_agents", "tests/streams"),
+        "tests/topics",
+    ),
+    "hosts": ("tests/hosts",),
+    "docs": ("docs", "tests/docs", "tests/pages"),
+}
+"""All other folders belong to `simulation`, and tests on Temporal to `temporal`."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--part",
+        choices=["simulation", "temporal", *FOLDERS_OF_PARTS],
+        help="run one part of the campaign",
+    )
+
+
+def _has_mark(item: pytest.Item, *names: str) -> bool:
+    return any(mark.name in names for mark in item.iter_markers())
+
+
+def _needs_another_process(item: pytest.Item) -> bool:
+    if isinstance(item, pytest.Function):
+        return not SERVERS.isdisjoint(item.fixturenames)
+    # It is a block of a page. Guides run commands, and use the group `libraries`.
+    return item.path != item.config.rootpath / "README.md"
+
+
+def _may_draw_other_cases(item: pytest.Item) -> bool:
+    """Tell whether a campaign gives a test of the gate other seeds or more examples."""
+    if not isinstance(item, pytest.Function) or _has_mark(item, "process"):
+        return False
+    uses_effort = not {"scaled", "seeds", "SEED"}.isdisjoint(vars(item.module))
+    return uses_effort or is_hypothesis_test(item.obj)
+
+
+def _part_of(item: pytest.Item) -> str | None:
+    """Return the part of the campaign that runs a test."""
+    if not _has_mark(item, "campaign") and not _may_draw_other_cases(item):
+        return None
+    if "temporal" in item.nodeid:
+        return "temporal"
+    for part, folders in FOLDERS_OF_PARTS.items():
+        if any(item.nodeid.startswith(f"{folder}/") for folder in folders):
+            return part
+    return "simulation"
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in items:
+        if _needs_another_process(item):
+            item.add_marker(pytest.mark.process)
+    part = config.getoption("part")
+    if part is not None:
+        config.option.markexpr = ""  # the default leaves the campaign out
+        items[:] = [item for item in items if _part_of(item) == part]
+
+
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[object], request: pytest.FixtureRequest
+) -> None:
+    """Keep servers out of `make test`, also those that a test gets by `getfixturevalue`."""
+    test: pytest.Item = request._pyfuncitem  # `request.node` is the session for a shared server
+    if fixturedef.argname in SERVERS and not _has_mark(test, "process", "campaign"):
+        pytest.fail(f"{test.nodeid} uses {fixturedef.argname}: give it the mark `process`")

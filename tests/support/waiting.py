@@ -1,0 +1,54 @@
+"""Wait for a condition that has no event: by the clock of the event loop, or by the wall clock."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+from inspect import isawaitable
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+TIMEOUT: Final = 100.0
+"""Seconds after which a test hangs. It leaves room for a busy machine."""
+
+_INTERVAL: Final = 0.02
+
+
+async def _call(function: Callable[[], object]) -> object:
+    result = function()
+    return await result if isawaitable(result) else result
+
+
+async def until(is_true: Callable[[], object]) -> None:
+    """Wait for a condition, `def` or `async def`. The loop's clock may be real or virtual."""
+    async with asyncio.timeout(TIMEOUT):
+        while not await _call(is_true):  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(_INTERVAL)
+
+
+async def eventually(read: Callable[[], object], expected: object = True) -> None:  # noqa: FBT002
+    """Wait until *read* returns what is expected. A failure shows what it has returned last."""
+    found: object = None
+
+    async def is_as_expected() -> bool:
+        nonlocal found
+        found = await _call(read)
+        return found == expected
+
+    with suppress(TimeoutError):
+        await until(is_as_expected)
+    assert found == expected
+
+
+def block_until(
+    is_true: Callable[[], object], what: str = "the condition holds", seconds: float = TIMEOUT
+) -> None:
+    """Block this thread until a condition holds, by the wall clock."""
+    deadline = time.monotonic() + seconds
+    while not is_true():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited for {seconds:g} s until {what}")
+        time.sleep(_INTERVAL)
