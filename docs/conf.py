@@ -145,7 +145,7 @@ nitpick_ignore_regex = [
 # The first of them that has a name is linked to.
 _public_modules = (
     *("programs", "schedules", "coordination", "actors", "topics", "streams", "events", "errors"),
-    *("interpreters", "faults", "traces", "consistency", "testing", "middleware", "agents"),
+    *("interpreters", "faults", "traces", "testing", "middleware", "agents"),
     *("flow", "moa", "stream_agents", "compat.messaging", "compat.autogen"),
 )
 

@@ -23,9 +23,8 @@ from effactor import (
     handler,
     program,
 )
-from effactor.consistency import models
 from effactor.errors import AskFailed, AskTimeout, Deadlock, Violation
-from effactor.interpreters import Failure, Faults, Simulation, explore, replay
+from effactor.interpreters import Failure, Faults, Simulation, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -463,29 +462,6 @@ def test_a_message_to_a_stopped_actor_is_drawn(strategy: str, events: list[str])
     assert [r.kind for r in failure.trace] == events
     assert "Put(1) unhandled" in rows(failure)[-2]
     assert "Put(1) unhandled" in failure.diagram()
-
-
-def test_who_records_operations_is_called_by_client_or_operation() -> None:
-    def scenario(sim: Simulation) -> None:
-        counter = sim.spawn(Counter, "counter")
-        history = sim.history
-        sim.linearizable(models.counter())
-        sim.run_all(
-            [
-                history.free_record(models.Add(1), add_one(counter), client="ann"),
-                history.free_record(models.Add(1), add_one(counter)),
-            ]
-        )
-        sim.run(history.free_ask(counter, Get(), operation=models.Read(), client="ann"))
-
-    failure = failure_of(scenario)
-    text = failure.explain()
-    assert rows(failure)[0] == "ann#1 counter Add(1)#1 ann#2"
-    assert "Add(1)#1 began before ann#1 received" in text
-    for told in (text, failure.diagram(), failure.html()):
-        assert "_recorded" not in told
-    assert "<- not explained" in text
-    assert replay(scenario, failure.token).error is not None
 
 
 def test_each_line_of_a_note_is_one() -> None:

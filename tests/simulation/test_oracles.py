@@ -25,7 +25,6 @@ from effactor import (
     handler,
     program,
 )
-from effactor.consistency import models
 from effactor.errors import Violation
 from effactor.interpreters import explore, replay, simulate
 from effactor.testing import worlds
@@ -309,69 +308,6 @@ def test_no_failures_finds_what_nobody_was_told_of() -> None:
     assert explore(lambda sim: scenario(sim, tell=False), 20).ok
 
 
-# ------------------------------------------------------------ histories
-
-
-class Stale(Actor[Write]):
-    """Takes writes, and passes them on to the copy that readers ask."""
-
-    def __init__(self, copy: Ref) -> None:
-        super().__init__()
-        self.copy = copy
-
-    @handler
-    async def write(self, message: Write) -> None:
-        await self.copy.tell(message)
-
-
-@program
-def writer(sim: Simulation, ref: ActorRef[Any]) -> Do[None, Any]:
-    yield from sim.history.free_ask(ref, Write(1), operation=models.Write(1), client="writer")
-
-
-@program
-def reader(sim: Simulation, ref: Ref) -> Do[None, Any]:
-    for _ in range(2):
-        yield from sim.history.free_ask(ref, Read(), operation=models.Read(), client="reader")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("strategy", ["portfolio", "dpor"])
-def test_linearizable_fails_with_the_history(strategy: str) -> None:
-    def scenario(sim: Simulation) -> None:
-        copy = written(sim)
-        front = sim.spawn(lambda: Stale(copy), "front")
-        sim.linearizable(models.register(0))
-        sim.run(writer(sim, front))
-        sim.run(reader(sim, copy))
-
-    error = violation(scenario, strategy=strategy)
-    assert error.kind == "linearizable"
-    assert "reader" in error.detail
-
-    def right(sim: Simulation) -> None:
-        ref = written(sim)
-        sim.linearizable(models.register(0))
-        sim.run_all([writer(sim, ref), reader(sim, ref)])
-
-    verdict = explore(right, 2000, strategy=strategy)
-    assert verdict.ok
-    assert verdict.exhausted or strategy == "portfolio"
-
-
-def test_a_check_that_reaches_its_limit_is_told_of_and_no_failure() -> None:
-    def scenario(sim: Simulation) -> None:
-        ref = written(sim)
-        sim.linearizable(models.register(0), limit=1, name="the register")
-        sim.run_all([writer(sim, ref), reader(sim, ref)])
-
-    verdict = explore(scenario, 20)
-    assert verdict.ok
-    assert verdict.unknown == {"the register": verdict.runs}
-    assert "'the register' is undecided in" in str(verdict)
-    assert simulate(scenario).unknown == ("the register",)
-
-
 # ------------------------------------------------------------ wrong arguments
 
 
@@ -382,7 +318,6 @@ WRONG: list[tuple[Any, str]] = [
     (lambda sim: sim.eventually(bool, within=-1), "within must be a finite number"),
     (lambda sim: sim.always(lambda: True, reads=("/a",)), "reads must be refs of actors"),
     (lambda sim: sim.no_leaks(besides=("/a",)), "besides must be refs of actors"),
-    (lambda sim: sim.linearizable(3), "model must be a Model"),
     (lambda sim: sim.sometimes(True, 3), "sim.sometimes: name must be a string, such as"),
     (lambda sim: sim.sometimes("late", True), "'the retry came first', got True"),
     (lambda sim: sim.reachable(3), "sim.reachable: name must be a string, such as"),

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
-from effactor.consistency import models
 from effactor.coordination import Deferred
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.interpreters import Faults, explore, simulate
@@ -93,16 +92,8 @@ def no_leaks(sim: Simulation, _heart: ActorRef[Any]) -> None:
     sim.no_leaks()
 
 
-def a_register(sim: Simulation, heart: ActorRef[Any]) -> None:
-    sim.linearizable(models.register(0))
-    history = sim.history
-    sim.settle()
-    if not sim.actor(heart).beats:
-        sim.run(history.free_ask(heart, Work(), operation=models.Read(), client="reader"))
-
-
 @pytest.mark.parametrize("max_delay", DELAYS)
-@pytest.mark.parametrize("demand", [a_goal, something_that_was, no_leaks, a_register])
+@pytest.mark.parametrize("demand", [a_goal, something_that_was, no_leaks])
 def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:
         demand(sim, sim.spawn(Heart, "heart"))

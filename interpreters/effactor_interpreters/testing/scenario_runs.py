@@ -346,10 +346,6 @@ class ItemSearch:
         item = self._item
         finding = self._finding
         finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
-        finding.notes += [
-            f"{item.nodeid}: {name!r} is undecided in {count:,} of {verdict.runs:,} schedules"
-            for name, count in verdict.unknown.items()
-        ]
         never = [kind for kind, count in verdict.injected.items() if not count]
         if verdict.ok and never:
             finding.notes.append(

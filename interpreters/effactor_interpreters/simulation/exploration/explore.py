@@ -252,7 +252,6 @@ class Verdict:
         floors: The smallest probability of finding a bug, by its depth, if there is one. The depth
             is the number of ordering constraints that cause the bug, as PCT counts them. Empty if
             the strategy guarantees no probability.
-        unknown: Number of runs in which a history check stopped at its limit, by name.
         conditions: What could vary, and the faults that were allowed.
         injected: Number of faults in all runs, by kind, including faults that the scenario caused.
             A kind with 0 was allowed but never happened, so it is not tested.
@@ -275,7 +274,6 @@ class Verdict:
     strategy: str = ""
     seed: int = 0
     floors: dict[int, float] = field(default_factory=dict[int, float])
-    unknown: dict[str, int] = field(default_factory=dict[str, int])
     conditions: Conditions = CALM
     injected: dict[str, int] = field(default_factory=dict[str, int])
     shared: tuple[str, ...] = ()
@@ -332,11 +330,6 @@ class Verdict:
         if self.floors and not self.exhausted:
             least = ", ".join(f"{_percent(p)} for depth {d}" for d, p in self.floors.items())
             text += f"; a bug would have been found with a probability of at least {least}"
-        for name, runs in self.unknown.items():
-            text += (
-                f"; {quoted(name)} is undecided in {runs:,} runs, because the check reached its "
-                "limit"
-            )
         return text
 
 
@@ -539,7 +532,6 @@ def _verdict(work: Work, found: SearchOutcome) -> Verdict:
         seed=work.trials.seed,
         # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
         floors={} if conditions.may_fail else found.floors,
-        unknown=dict(found.unknown),
         conditions=conditions,
         injected=dict.fromkeys(conditions.kinds, 0) | dict(found.injected),
         shared=found.shared,

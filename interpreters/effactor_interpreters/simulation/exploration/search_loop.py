@@ -32,7 +32,6 @@ class RunSummary(NamedTuple):
         key: The hash of its schedule; None if the run was abandoned.
         steps: Its events.
         hits: How often each `sometimes` was true, by name.
-        unknown: The properties that it left undecided.
         injected: How many faults happened, by their kind.
         allowed: Number of allowed errors that no sender received, by class.
         left_out: What rules of thumb have kept from being chosen.
@@ -42,7 +41,6 @@ class RunSummary(NamedTuple):
     key: int | None
     steps: int
     hits: dict[str, int]
-    unknown: tuple[str, ...]
     injected: dict[str, int]
     allowed: dict[str, int]
     left_out: tuple[str, ...]
@@ -71,7 +69,6 @@ class SearchOutcome:
         runs: Schedules that were run, those of other processes included.
         steps: Events in all of them.
         hits: How often each `sometimes` was true, by name.
-        unknown: How many runs left a property undecided, by its name.
         injected: How many faults happened, by their kind.
         allowed: Number of allowed errors that no sender received, by class.
         left_out: What rules of thumb have kept from being chosen.
@@ -92,7 +89,6 @@ class SearchOutcome:
     runs: int = 0
     steps: int = 0
     hits: Counter[str] = field(default_factory=Counter[str])
-    unknown: Counter[str] = field(default_factory=Counter[str])
     injected: Counter[str] = field(default_factory=Counter[str])
     allowed: Counter[str] = field(default_factory=Counter[str])
     left_out: dict[str, None] = field(default_factory=dict[str, None])
@@ -117,7 +113,6 @@ class SearchOutcome:
         if run.key is not None:
             self.seen.add(run.key)
         self.hits.update(run.hits)
-        self.unknown.update(run.unknown)
         self.injected.update(run.injected)
         self.allowed.update(run.allowed)
         self.left_out |= dict.fromkeys(run.left_out)
@@ -187,7 +182,6 @@ def summary_of(run: Run[Any]) -> RunSummary:
         key=key_of(run),
         steps=run.steps,
         hits=run.hits,
-        unknown=run.unknown,
         injected=run.injected,
         allowed=run.allowed,
         left_out=run.recorded.left_out,

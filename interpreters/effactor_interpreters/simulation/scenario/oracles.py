@@ -1,4 +1,4 @@
-"""The test oracles of a scenario: `sim.always`, `sim.eventually`, `sim.linearizable` and others.
+"""The test oracles of a scenario: `sim.always`, `sim.eventually`, `sim.goal` and others.
 
 `always`, `eventually`, `leads_to` and `goal` are the usual properties of safety and
 liveness (Manna, Pnueli, 1992); liveness is judged when everything has settled, or at a
@@ -13,42 +13,15 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from typing_extensions import override
-
 from effactor._arguments import Duration, seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
-from effactor.consistency._history import History, Outcome
-from effactor.consistency._linearizability import linearizable
-from effactor.consistency._model import Model, Partition
 from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.state.dead_letters import DeadLetter
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
 from effactor_interpreters.simulation.world.world import SimulatedWorld
-
-_HISTORY: Final = ("history",)
-
-
-class RecordedHistory(History):
-    """Records operations, and notes a write in the footprints: the check depends on their order."""
-
-    def __init__(self, world: SimulatedWorld) -> None:
-        super().__init__(clock=world.clock)
-        self._world = world
-
-    @override
-    def invoke(self, operation: Any, *, client: str = "", at: float | None = None) -> int:
-        self._world.used(_HISTORY)
-        client = self._world.clients.named(self._world.sender(), client, operation)
-        return super().invoke(operation, client=client, at=at)
-
-    @override
-    def end(self, outcome: Outcome, number: int, result: Any, *, at: float | None = None) -> None:
-        self._world.used(_HISTORY)
-        super().end(outcome, number, result, at=at)
-
 
 _SHOWN: Final = 8
 
@@ -81,7 +54,6 @@ class Oracles:
 
     Attributes:
         hits: How often each `sometimes` was true and each `reachable` was reached, by name.
-        unknown: Names of history checks that stopped at their limit, without a result.
     """
 
     _world: SimulatedWorld
@@ -89,12 +61,9 @@ class Oracles:
     def __init__(self) -> None:
         self._watched: list[Property] = []  # after each step
         self._finally: list[Callable[[], None]] = []  # at the end
-        self._histories: list[Callable[[], None]] = []  # at the end, and only once
-        self._history: RecordedHistory | None = None
         self._spawned: set[str] = set()
         self._judged: Property | None = None  # that is being looked at
         self.hits: dict[str, int] = {}
-        self.unknown: list[str] = []
 
     # ------------------------------------------------------------ while it runs
 
@@ -276,47 +245,6 @@ class Oracles:
                 )
         self._world.unheard.permitted += errors
 
-    # ------------------------------------------------------------ histories
-
-    @property
-    def history(self) -> History:
-        """The history of this run, in which operations are recorded; `linearizable` checks it."""
-        if self._history is None:
-            self._history = RecordedHistory(self._world)
-        return self._history
-
-    def linearizable(
-        self,
-        model: Model[Any],
-        *,
-        history: History | None = None,
-        partition: Partition | None = None,
-        limit: int = 1_000_000,
-        name: str | None = None,
-    ) -> None:
-        """Check at the end of the run that a history is linearizable.
-
-        Args:
-            model: The correct behaviour of the object when operations run one after another.
-            history: The history; None for `history` of this simulation.
-            partition: See `effactor.consistency.linearizable`.
-            limit: Largest number of configurations to explore. At this limit the result is unknown:
-                the run does not fail, and `Verdict.unknown` counts it.
-            name: The name of the check in reports.
-        """
-        found = self.history if history is None else history
-        linearizable((), model, partition=partition, limit=limit)  # wrong arguments: at once
-        label = name or f"the history of a {model.name}"
-
-        def judge() -> None:
-            report = linearizable(found, model, partition=partition, limit=limit)
-            if report.verdict == "unknown":
-                self.unknown.append(label)
-            elif not report.ok:
-                raise Violation("linearizable", label, self._world.steps, str(report))
-
-        self._histories.append(judge)
-
     # ------------------------------------------------------------ about the tests
 
     def sometimes(self, condition: object, name: str) -> None:
@@ -388,7 +316,7 @@ class Oracles:
                 footprints.end_judging()
 
     def _is_met(self) -> bool:
-        """Tell whether the properties of the end hold by now; histories are judged only once."""
+        """Tell whether the properties of the end hold by now."""
         footprints = self._world.footprints
         if footprints is not None:
             footprints.is_judging = True

@@ -74,7 +74,6 @@ class Run(Generic[A]):
         error: The exception that it raised, or None.
         steps: Number of events.
         hits: How often each `sometimes` was true, by name.
-        unknown: Names of history checks that stopped at their limit, without a result.
         recorded: The choices of the run, for the search.
     """
 
@@ -85,7 +84,6 @@ class Run(Generic[A]):
         self.error = error
         self.steps: int = world.steps
         self.hits: dict[str, int] = {}
-        self.unknown: tuple[str, ...] = ()
         self._scenario = scenario
         self._world = world
         self.recorded: RecordedChoices = RecordedChoices(world)
@@ -274,7 +272,7 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         except BaseException as raised:
             error = None if world.unheard.excuses(raised) else raised
     run = Run(scenario_name(scenario), world, value, error)
-    run.hits, run.unknown = simulation.hits, tuple(simulation.unknown)
+    run.hits = simulation.hits
     if error is not None:
         with suppress(AttributeError):  # of a frozen dataclass
             for remark in (*_about_refused(run.refused), *world.connections.remarks()):
