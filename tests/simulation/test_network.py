@@ -476,7 +476,7 @@ def test_a_fault_of_the_network_is_found_and_replayed(kind: str, error: Any, wor
     failure = explore(reads_all, faults=faults("127.0.0.1:80"), max_delay=0).failure
     assert failure is not None
     assert isinstance(failure.error, error)
-    assert failure.refused == ()
+    assert "listened at" not in " ".join(str(failure).split())
     [fault] = failure.faults
     assert words in fault
     assert words in failure.html()
@@ -519,7 +519,6 @@ def test_a_failure_names_the_addresses_at_which_nothing_listened() -> None:
 
     failure = explore(scenario).failure
     assert failure is not None
-    assert failure.refused == ("db.example.com:5432",)
     assert "listened at db.example.com:5432" in " ".join(str(failure).split())
     assert "free_call" not in str(failure)
 

@@ -87,7 +87,7 @@ def test_counts(sim, counter):
 
 
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
-def test_all_async_tests_of_a_suite_are_explored_on_request(
+def test_the_mark_of_a_module_explores_all_its_async_tests(
     session: Session, pytester: pytest.Pytester, mode: tuple[str, str]
 ) -> None:
     body = f"""{BANK}
@@ -121,107 +121,51 @@ def test_runs(): assert (len(runs) > 3) == EXPLORED
     live.assert_outcomes(passed=4)
     assert kept(pytester) == []
 
-    result = session(body.replace("EXPLORED", "True"), *mode, "--explore")
+    body = body.replace("EXPLORED", "True") + "pytestmark = pytest.mark.explore"
+    result = session(body, *mode)
     result.assert_outcomes(passed=1, failed=3)
     assert [line.partition(" ")[2] for line in kept(pytester)] == [
         "test_pays",
         "TestBank::test_pays",
         "TestCase::test_pays",
     ]
-    result = session(body, *mode, "--explore", "test_it.py::test_pays")
+    result = session(body, *mode, "test_it.py::test_pays")
     session(body, *mode, *command_of(result)).assert_outcomes(failed=1)
 
 
-def test_a_test_that_cannot_be_simulated_runs_as_usual_and_is_counted(session: Session) -> None:
+def test_a_test_that_cannot_be_simulated_fails_and_a_skipped_one_does_not(session: Session) -> None:
     body = """
-import asyncio, os, socket, unittest, pytest_asyncio
+import os, unittest
+pytestmark = pytest.mark.explore
 
-def is_simulated(): return "Simulated" in type(asyncio.get_running_loop()).__name__
-
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def shared(): return []
-
-@pytest.mark.asyncio(loop_scope="module")
-async def test_shared(shared):
-    shared.append(1)
-    assert shared == [1] and not is_simulated()
-
-@pytest.fixture
-def once():
-    yield []
-
-async def test_process(once, tmp_path):
-    once.append(1)
-    (tmp_path / "new").mkdir()
-    assert os.system("") == 0 and once == [1]
+async def test_process(): os.system("")
 
 class TestCase(unittest.IsolatedAsyncioTestCase):
-    async def test_process(self): os.system("")
+    async def test_skips(self): self.skipTest("needs another loop")
 
-    async def test_skips(self):
-        if is_simulated(): self.skipTest("needs another loop")
-
-    @unittest.skip("is not counted")
+    @unittest.skip("is not run")
     async def test_skipped(self): ...
 
     @unittest.expectedFailure
-    async def test_expects(self): assert is_simulated()
-
-@pytest.mark.xfail(strict=True)
-async def test_expects(): assert is_simulated()
-
-async def test_server():
-    with socket.socket() if is_simulated() else socket.create_server(("127.0.0.1", 0)) as server:
-        port = 1 if is_simulated() else server.getsockname()[1]
-        _, writer = await asyncio.open_connection("127.0.0.1", port)
-        writer.close()
-
-async def test_loop(): assert not is_simulated()
-
-async def test_long():
-    for _ in range(10_100): await asyncio.sleep(1e-9)
-
-def runs(test): return lambda: test().close()
-
-@runs
-async def test_hidden(): ...
-
-async def test_one(): ...
-
-async def test_two(): await asyncio.gather(asyncio.sleep(0.001), asyncio.sleep(0.002))
-
-@pytest.mark.explore
-async def test_asks(): os.system("")
+    async def test_expects(self): assert False
 """
-    result = session(body, *AUTO, "--explore", FEW, "-q")
-    result.assert_outcomes(passed=10, failed=1, xfailed=2, skipped=1)
-    result.stdout.fnmatch_lines_random(
-        [
-            "E *EscapedEffect: os.system at test_it.py:*",
-            "tests: 1 explored in more *, 2 with only one schedule, 11 not explored",
-            "2 not explored: a call cannot be simulated",
-            "  test_it.py::TestCase::test_process: os.system at test_it.py:*",
-            "1 not explored: the test is skipped",
-            "2 not explored: the default order fails, or the test passes only once",
-            "1 not explored: nothing in the simulation listens at an address",
-            "1 not explored: a decorator runs the test",
-            "1 not explored: the test has too many steps",
-            "  test_it.py::test_loop: AssertionError: *",
-        ]
-    )
+    result = session(body, *AUTO, FEW)
+    result.assert_outcomes(failed=1, xfailed=1, skipped=2)
+    result.stdout.fnmatch_lines(["E *EscapedEffect: os.system at test_it.py:*"])
 
 
-def test_a_decorator_or_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
+def test_a_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
     body = f"""{BANK}
 async def pay_twice():
     bank = Bank()
     await asyncio.gather(bank.withdraw(10), bank.withdraw_later(10))
     assert bank.balance == 80
 
-def runs(test): return lambda: asyncio.run(test())
+@pytest.fixture
+def paid(): asyncio.run(pay_twice())
 
-@runs
-async def test_hidden(): await pay_twice()
+@pytest.mark.explore
+async def test_paid(paid): ...
 
 @pytest.fixture
 def loop():
@@ -240,7 +184,7 @@ async def test_own_loop(loop):
 @pytest.mark.explore
 async def test_nested(loop): loop.run_until_complete(pay_twice())
 """
-    result = session(body, *AUTO, "--explore", FEW)
+    result = session(body, *AUTO, FEW)
     result.assert_outcomes(failed=3)
     result.stdout.fnmatch_lines(["E *90 == 80", "E *90 == 80", "E *loop.run_until_complete at *"])
 
@@ -262,26 +206,20 @@ async def test_uses(): await asyncio.gather(use(), use())
     session(body, FEW).assert_outcomes(passed=2)
 
 
-def test_the_counts_of_many_tests_are_short_also_with_several_processes(session: Session) -> None:
+def test_the_summary_of_many_tests_is_short_also_with_several_processes(session: Session) -> None:
     body = """
-import asyncio, os
+import asyncio
 
-@pytest.mark.parametrize("n", range(4))
-async def test_process(n): os.system("")
-
+@pytest.mark.explore(max_delay=0)
 @pytest.mark.parametrize("seconds", [60, 5, 7, 8])
 async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), seconds)
 """
-    result = session(body, *AUTO, "--explore", "-n2", "-q", "--effactor-jobs=1")
+    result = session(body, *AUTO, FEW, "-n2", "-q", "--effactor-jobs=1")
     result.stdout.fnmatch_lines(
         [
             "*= effactor =*",
             "timers out of reach: * and 1 more; max_delay=4* reaches the shortest *",
-            "tests: 0 explored in more than one schedule, 4 with only one schedule, 4 not explored",
-            "4 not explored: a call cannot be simulated (-v lists all)",
-            "  test_it.py::test_process[[]0]: *",
-            "  test_it.py::test_process[[]1]: *",
-            "8 passed*",
+            "4 passed*",
         ],
         consecutive=True,
     )
@@ -290,17 +228,18 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
 @pytest.mark.parametrize(
     ("options", "failed"),
     [
-        ((), {"marked_order", "marked_delay"}),
-        (("--effactor-order=any",), {"order", "marked_order", "marked_delay"}),
-        (("-oeffactor_max_delay=inf",), {"delay", "marked_order", "marked_delay"}),
+        ((), {"order", "delay"}),
+        (("--effactor-order=asyncio",), {"delay"}),
+        (("-oeffactor_max_delay=0",), {"order"}),
         (("-oeffactor_order=asyncio", "--effactor-max-delay=0"), set[str]()),
     ],
 )
-def test_a_test_without_the_marker_gets_the_order_of_asyncio_and_no_delays(
+def test_the_options_set_the_order_and_the_delay(
     session: Session, options: tuple[str, ...], failed: set[str]
 ) -> None:
     body = """
 import asyncio
+pytestmark = pytest.mark.explore
 
 async def test_order():
     queue = asyncio.Queue()
@@ -310,80 +249,18 @@ async def test_order():
 async def test_delay():
     work = asyncio.create_task(asyncio.sleep(0.01))
     assert (await asyncio.wait([work], timeout=0.5))[0]
-
-@pytest.mark.explore
-async def test_marked_order(): await test_order()
-
-@pytest.mark.explore
-async def test_marked_delay(): await test_delay()
 """
-    assert failures(session(body, *AUTO, "--explore", FEW, *options)) == failed
+    assert failures(session(body, *AUTO, FEW, *options)) == failed
 
 
 def failures(result: pytest.RunResult) -> set[str]:
     return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
 
 
-def test_a_failure_is_reported_unless_it_comes_from_repeating_the_test(session: Session) -> None:
-    body = """
-import asyncio, itertools, random
-
-async def race():
-    ended = []
-    async def job(seconds):
-        await asyncio.sleep(seconds)
-        ended.append(seconds)
-    await asyncio.gather(job(0.001), job(0.005))
-    return ended
-
-async def test_rare_number(): assert random.random() < 0.8
-
-async def test_usual_number(): assert random.random() < 0.2
-
-@pytest.mark.parametrize(("bad", "runs"), [(n, itertools.count(1)) for n in (2, 3)])
-async def test_not_again(bad, runs):
-    await race()
-    assert next(runs) != bad, "only once"
-
-@pytest.mark.parametrize(("most", "runs"), [(n, itertools.count(1)) for n in (1, 2)])
-async def test_state(most, runs):
-    await race()
-    assert next(runs) <= most
-
-switch = itertools.cycle([True, False])
-
-async def test_switch(): assert next(switch)
-
-async def test_polls_for_ever():
-    ended = await race()
-    while ended != sorted(ended): await asyncio.sleep(1)
-
-orders = itertools.cycle([(0.001, 0.02), (0.02, 0.001)])
-
-async def test_set():
-    await asyncio.gather(*[asyncio.sleep(seconds) for seconds in next(orders)])
-
-async def test_set_and_race():
-    await test_set()
-    assert await race() == [0.001, 0.005]
-"""
-    result = session(body, *AUTO, "--explore", FEW, "-v")
-    assert failures(result) == {
-        *("rare_number", "usual_number", "not_again", "polls_for_ever", "set_and_race")
-    }
-    result.assert_outcomes(failed=6, passed=4)
-    result.stdout.no_fnmatch_line("E *NonDeterminism*")
-    result.stdout.fnmatch_lines(
-        ["2 not explored: the test fails when it runs again*", "* the test is not deterministic"]
-    )
-    result.stdout.fnmatch_lines(
-        ["1 not explored: *, or the test passes only once", "  test_it.py::test_state[[]1-*"]
-    )
-
-
 def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
     body = f"""{BANK}
 import logging, unittest
+pytestmark = pytest.mark.explore
 
 async def pay_twice():
     bank = Bank()
@@ -401,52 +278,15 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
             logging.getLogger("bank").info(await pay_twice())
         self.assertEqual(int(logs.records[0].message), 80)
 """
-    result = session(body, *AUTO, "--explore", FEW)
+    result = session(body, *AUTO, FEW)
     result.assert_outcomes(failed=3)
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
-
-
-def test_an_attempt_that_is_abandoned_leaves_nothing_behind(session: Session) -> None:
-    body = """
-import asyncio, gc, logging, os, socket, warnings
-
-async def test_is_abandoned(caplog):
-    logging.warning("once")
-    warnings.warn("once", BytesWarning)
-    left = [socket.socket(), asyncio.sleep(1)]
-    left.append(left)
-    os.system("")
-    left[0].close()
-    await asyncio.wait([asyncio.create_task(left[1])], timeout=0.001)
-    assert len(caplog.records) == 1
-
-def test_next(): gc.collect()
-"""
-    errors = (
-        "-Werror::ResourceWarning",
-        "-Werror::RuntimeWarning",
-        "-Werror::pytest.PytestUnraisableExceptionWarning",
-    )
-    result = session(body, *AUTO, "--explore", "-rP", "-Wignore", "-Walways::BytesWarning", *errors)
-    result.assert_outcomes(passed=2, warnings=1)
-    assert result.stdout.str().count("WARNING  root") == 1
-
-
-def test_the_limit_of_pytest_timeout_ends_the_search_and_not_the_test(session: Session) -> None:
-    body = """
-import asyncio
-
-@pytest.mark.timeout(2)
-async def test_many(): await asyncio.gather(*[asyncio.sleep(0.01) for _ in range(20)])
-"""
-    options = "-ptimeout", "--explore", "--effactor-schedules=1000000"
-    session(body, *AUTO, *options).assert_outcomes(passed=1)
 
 
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
     body = """
 import anyio
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.explore]
 
 @pytest.fixture(params=["asyncio", "trio"], scope="module")
 def anyio_backend(request): return request.param
@@ -459,19 +299,16 @@ async def test_sleeps(group):
     group.start_soon(anyio.sleep, 3600)
     await anyio.sleep(3600)
 """
-    result = session(body, "-panyio", "--explore", FEW, "-k not trio")
+    result = session(body, "-panyio", FEW, "-k not trio")
     result.assert_outcomes(passed=1, deselected=1)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
-)
-def test_a_test_for_another_event_loop_runs_on_it(session: Session, backend: str) -> None:
+@pytest.mark.parametrize("backend", ['"trio"', '("trio", {})'])
+def test_a_test_for_trio_runs_on_it_and_the_summary_says_so(session: Session, backend: str) -> None:
     body = f"""
 import asyncio
-
-class Own(asyncio.SelectorEventLoop): ...
+pytestmark = pytest.mark.explore
 
 @pytest.fixture
 def anyio_backend(): return {backend}
@@ -481,9 +318,11 @@ loops = []
 @pytest.mark.anyio
 async def test_runs(): loops.append(asyncio._get_running_loop())
 
-def test_ran(): assert [type(loop) for loop in loops] in ([Own], [type(None)])
+def test_ran(): assert loops == [None]
 """
-    session(body, "-panyio", "--explore").assert_outcomes(passed=2)
+    result = session(body, "-panyio")
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(["the tests for trio ran as usual, and were not explored"])
 
 
 def test_a_deadlock_names_the_test_and_no_fixture_that_waits_for_its_end(session: Session) -> None:

@@ -39,7 +39,7 @@ async def client():
 
 async def add(client): await client.set("n", int(await client.get("n") or 0) + 1)
 
-@pytest.mark.asyncio(loop_scope="module")
+@pytest.mark.explore
 async def test_adds(client):
     await add(client)
     assert await client.get("n") == b"1"
@@ -63,7 +63,7 @@ def test_each_run_reaches_the_servers_after_a_reset(
     session: Session, monkeypatch: pytest.MonkeyPatch, redis_server: RedisServer, place: str
 ) -> None:
     monkeypatch.setenv("COUNTER_URL", f"{redis_server.url}/7")
-    options = ["--explore", "--effactor-schedules=2", "-kadds"]
+    options = ["--effactor-schedules=2", "-kadds"]
     body = COUNTER
     if place == "configuration":
         options += ["-oeffactor_servers=$COUNTER_URL", "-oeffactor_reset=test_it:empty"]
@@ -71,7 +71,6 @@ def test_each_run_reaches_the_servers_after_a_reset(
         body += FIXTURES
     result = session(body, *options)
     result.assert_outcomes(passed=1, deselected=1)
-    result.stdout.no_fnmatch_line("*not explored*")
 
 
 def test_a_failure_with_the_servers_of_a_mark_is_replayed(
@@ -98,6 +97,7 @@ def effactor_reset(): return lambda: resets.append(1)
 @pytest.fixture
 def effactor_servers(): return ["{taken}"]
 
+@pytest.mark.explore
 async def test_taken(): ...
 
 @pytest.mark.explore(servers=["postgresql://ann:" + "sec" + "ret@127.0.0.1:1/shop"])
@@ -110,7 +110,7 @@ def test_resets(): assert resets == []
         other_search = RedisWatcher(url)
         closing.callback(other_search.close)
         other_search.open()
-        result = session(body, *AUTO, "--explore")
+        result = session(body, *AUTO)
     result.assert_outcomes(failed=2, passed=1)
     result.stdout.fnmatch_lines(
         ["another search is using this database of Redis *", "* cannot use Postgres at 127.*"]

@@ -28,16 +28,12 @@ class TimeoutSettings(Protocol):
 
     timeout: float
     method: str
-    func_only: bool
     disable_debugger_detection: bool
 
     def _replace(self, *, timeout: float) -> Self: ...
 
 
 TIMEOUT_SETTINGS: Final = pytest.StashKey[TimeoutSettings]()
-
-_AS_ASYNCIO: Final = {"order": "asyncio", "max_delay": 0.0}
-"""For the tests that only `--explore` selects: their authors rely on what asyncio does."""
 
 
 def _reader(read: Callable[[str], T], what: str, fits: Callable[[T], bool]) -> Callable[[str], T]:
@@ -77,8 +73,8 @@ _HELP: Final = {
     "strategy": "how to choose the schedules (default: portfolio)",
     "jobs": "number of parallel processes for one test (default: 1)",
     "budget": "time limit for the schedules of a test, in seconds",
-    "order": "order of ready tasks: asyncio or any (default: any; for --explore: asyncio)",
-    "max_delay": "seconds by which calls may be late in one run (default: 1; for --explore: 0)",
+    "order": "order of ready tasks: asyncio or any (default: any)",
+    "max_delay": "seconds by which calls may be late in one run (default: 1)",
     "jitter": "fraction of its time by which a sleep may be longer; 0 keeps the exact order",
 }
 
@@ -91,11 +87,6 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(flag, type=_READ[name], metavar=name.upper(), help=_HELP[name])
         # As text, because older versions of pytest know no numbers here.
         parser.addini(f"effactor_{name}", _HELP[name], default="")
-    group.addoption(
-        "--explore",
-        action="store_true",
-        help="run each async test as usual, and then under many schedules",
-    )
     group.addoption(
         "--effactor-replay", metavar="TOKEN", help="replay the selected test with this token"
     )
@@ -162,17 +153,10 @@ class SearchSettings:
     mark_sets_jobs: bool
 
 
-def settings_of(item: pytest.Item, *, asked: bool) -> SearchSettings:
-    """Say how to explore a test: the command line wins over its mark, that over the file.
-
-    Args:
-        asked: Whether the test itself asks for the simulator.
-    """
+def settings_of(item: pytest.Item) -> SearchSettings:
+    """Say how to explore a test: the command line wins over its mark, that over the file."""
     mark = {name: value for name, value in marked(item).items() if name not in {"servers", "reset"}}
     options = {name: item.config.getoption(f"effactor_{name}") for name in _READ}
     given = {name: value for name, value in options.items() if value is not None}
-    arguments: dict[str, Any] = {"schedules": SCHEDULES}
-    if not asked:
-        arguments |= _AS_ASYNCIO
-    arguments |= configured(item.config) | mark | given
+    arguments = {"schedules": SCHEDULES} | configured(item.config) | mark | given
     return SearchSettings(arguments, mark_sets_jobs="jobs" in mark and "jobs" not in given)

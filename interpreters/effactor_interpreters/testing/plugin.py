@@ -11,11 +11,10 @@ import sys
 from collections import Counter
 from contextlib import contextmanager
 from dataclasses import asdict
-from gc import get_referents
 from importlib import import_module
-from inspect import iscoroutinefunction, unwrap
+from inspect import iscoroutinefunction
 from threading import current_thread, main_thread
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -39,9 +38,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.options import TimeoutSettings
 
 _FINDING = pytest.StashKey[Finding]()
-
-_FRAMEWORKS: Final = ("tornado", "twisted")
-"""Packages whose test classes run an event loop of their own."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -104,10 +100,9 @@ def effactor_reset(pytestconfig: pytest.Config) -> Callable[[], object] | None:
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Import the simulator if a test will need it, so that this takes none of its time limit."""
-    options = session.config.option
-    if options.collectonly:
+    if session.config.option.collectonly:
         return
-    if options.explore or any(
+    if any(
         item.get_closest_marker("explore") or "sim" in getattr(item, "fixturenames", ())
         for item in session.items
     ):
@@ -117,20 +112,13 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Run explored tests in the simulator, instead of pytest-asyncio and similar plugins."""
-    options = item.config.option
-    asked = isinstance(item, pytest.Function) and _asks_for_simulator(item)
-    if not (asked or options.explore or options.effactor_replay):
+    if not isinstance(item, pytest.Function) or not _asks_for_simulator(item):
         return
-    reason = "" if asked else _why_not_explorable(item)
-    finding = Finding()
-    if not reason:
-        from effactor_interpreters.testing.explored_item import ExploredItem
+    from effactor_interpreters.testing.explored_item import ExploredItem
 
-        assert isinstance(item, pytest.Function)
-        explored = ExploredItem(item, finding, asked=asked)
-        vars(item).update(setup=explored.set_up, runtest=explored.run)
-    elif options.explore:
-        finding.not_explored(reason)
+    finding = Finding()
+    explored = ExploredItem(item, finding)
+    vars(item).update(setup=explored.set_up, runtest=explored.run)
     item.stash[_FINDING] = finding
 
 
@@ -153,36 +141,6 @@ def _asks_for_simulator(item: pytest.Function) -> bool:
             "a test with pytest.mark.explore must be async or use the fixture sim", pytrace=False
         )
     return takes_sim or (is_async and item.get_closest_marker("explore") is not None)
-
-
-def _why_not_explorable(item: pytest.Item) -> str:
-    """Say why `--explore` does not select a test; empty if it does."""
-    if not isinstance(item, pytest.Function):
-        return "the test is not a function"
-    for base in getattr(item.cls, "__mro__", ()):
-        package = str(base.__module__).partition(".")[0]
-        if package in _FRAMEWORKS:
-            return f"the test is for {package}"
-    if iscoroutinefunction(item.obj):
-        return ""
-    if not _hides_async(item.obj):
-        return "the test is not async"
-    return "" if _runs_asyncio(item.obj) else "a decorator runs the test"
-
-
-def _hides_async(test: Any) -> bool:
-    """Tell whether a function wraps an async one, with or without `functools.wraps`."""
-    if getattr(test, "hypothesis", None):
-        test = test.hypothesis.inner_test
-    test = unwrap(test)
-    inner = get_referents(*getattr(test, "__closure__", None) or ())
-    return any(map(iscoroutinefunction, [test, *inner]))
-
-
-def _runs_asyncio(test: Any) -> bool:
-    """Tell whether a wrapper runs a loop of asyncio. That of trio, say, would wait for ever."""
-    names = getattr(getattr(test, "__code__", None), "co_names", ())
-    return "run_until_complete" in names or {"asyncio", "run"} <= {*names}
 
 
 @pytest.hookimpl(optionalhook=True, tryfirst=True)
@@ -250,7 +208,7 @@ def pytest_runtest_makereport(
     """Add the failure and the notes to the report."""
     report = yield
     is_outcome = call.when == "call" or (call.when == "setup" and not report.passed)
-    finding = _finding_for(item, report) if is_outcome else None
+    finding = item.stash.get(_FINDING, None) if is_outcome else None
     if finding is not None and finding.story:
         report.sections.append(("effactor", finding.story))
     servers = item.stash.get(SERVER_OPTIONS, None)
@@ -261,18 +219,6 @@ def pytest_runtest_makereport(
     if finding is not None:
         vars(report)["effactor_finding"] = asdict(finding)  # pytest-xdist sends only plain data
     return report
-
-
-def _finding_for(item: pytest.Item, report: pytest.TestReport) -> Finding | None:
-    """Return what is known of a test. With `--explore`, each test is counted."""
-    if not item.config.option.explore:
-        return item.stash.get(_FINDING, None)
-    finding = item.stash.setdefault(_FINDING, Finding())
-    if report.skipped and "wasxfail" not in vars(report):
-        finding.not_explored("the test is skipped")
-    elif not finding.counted:
-        finding.not_explored("the test ends before its first schedule")
-    return finding
 
 
 class FindingCollector:
@@ -330,9 +276,6 @@ class FindingCollector:
         """Tell the notes, and what was not tried."""
         findings = self._findings.values()
         lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(findings)]
-        if self._config.option.explore or any(each.reason for each in findings):
-            examples = None if self._config.get_verbosity() > 0 else 2
-            lines += session_summary.counted(self._findings, examples)
         if lines:
             terminalreporter.section("effactor", yellow=True)
             for line in lines:

@@ -1,18 +1,7 @@
-"""Run one test in the simulator: replay its kept tokens, explore schedules, report a failure.
-
-A test that only `--explore` selects was written for asyncio, and to run once. It has passed there.
-Its failure in the simulator is reported only if a control run passes twice in a row: the default
-order, with any seed. That shows that the simulator can run the test, and that the test can be
-repeated. So the failure came from the order or from chance, whether or not it happens again.
-Without such a control, the test counts as not explored.
-
-Rejected: exploring in a forked process, which would keep the state of modules. Not all platforms
-can fork.
-"""
+"""Run one test in the simulator: replay its kept tokens, explore schedules, report a failure."""
 
 from __future__ import annotations
 
-import gc
 import logging
 import math
 import os
@@ -20,21 +9,19 @@ import pickle
 import re
 import shlex
 import sys
-import warnings
 from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
 from tempfile import mkdtemp
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, Final, Literal, NoReturn
 from zlib import crc32
 
 import pytest
 
-from effactor.errors import BadToken, EscapedEffect, Livelock, NonDeterminism, Violation
+from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM
-from effactor_interpreters.simulation.choices.script import Script
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
@@ -44,10 +31,10 @@ from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
 from effactor_interpreters.testing.regressions import KeptToken, kept
-from effactor_interpreters.testing.scenarios import renew, scenario_of
+from effactor_interpreters.testing.scenarios import scenario_of
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.session_summary import Finding, ProgressLine
-from effactor_interpreters.testing.shared_loops import SHARED_LOOP, SharedLoopWatch
+from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 from effactor_interpreters.testing.time_limit import TimeLimit
 
 if TYPE_CHECKING:
@@ -61,29 +48,12 @@ if TYPE_CHECKING:
 _NOWHERE: Final = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False)
 """Never closed: a handler of logging may keep it."""
 
-_CONTROLS: Final = 20
-"""Seeds with which the default order is tried: a test may fail with most random numbers."""
-
 _OF_ANOTHER_LOOP: Final = re.compile("different loop|await wasn't used with future")
 """What asyncio says to a task that waits for a future of another loop; and to the next one."""
 
-_TOO_SLOW: Final = "the simulation does not fit into the limit of pytest-timeout"
-
-
-class _Obstacle(NamedTuple):
-    """Why a test was not explored: as in `Finding`."""
-
-    reason: str
-    detail: str
-
 
 class ItemSearch:
-    """One test in the simulator: its settings, and what is found out about it.
-
-    Args:
-        asked: Whether the test itself asks for the simulator. If not, a failure that may be one of
-            the simulator alone is not raised.
-    """
+    """One test in the simulator: its settings, and what is found out about it."""
 
     def __init__(
         self,
@@ -91,23 +61,18 @@ class ItemSearch:
         finding: Finding,
         servers: ServerOptions,
         watch: SharedLoopWatch,
-        *,
-        asked: bool,
     ) -> None:
-        settings = settings_of(item, asked=asked)
+        settings = settings_of(item)
         self._item = item
         self._finding = finding
         self._servers = servers
         self._watch = watch
-        self._asked = asked
         self._settings = settings.arguments
         self._mark_sets_jobs = settings.mark_sets_jobs
         self._steps: int = self._settings.get("max_steps", MAX_STEPS)
         self._scenario = scenario_of(item)
         self._limit = TimeLimit(item)
         self._failure: Failure | None = None  # kept here, because the limit may end any call
-        self._has_passed = False  # in any simulated run
-        self._has_failed = False
         self._page: Path | None = None
 
     def run(self) -> None:
@@ -116,7 +81,7 @@ class ItemSearch:
         item = self._item
         replayed_error = None
         with self._limit.enforced(), self._watch.watching():
-            with _quiet(item), nullcontext() if self._asked else _without_remains(item):
+            with _quiet(item):
                 self._search()
                 self._write_page()
             if self._failure is not None and not self._limit.has_expired:
@@ -140,7 +105,6 @@ class ItemSearch:
                 run = self._replay(token)
             except BadToken as error:
                 raise pytest.fail.Exception(f"--effactor-replay: {error}", pytrace=False) from None
-            self._finding.counted = "with only one schedule"
             if run.error is not None:
                 self._failure = replace(failure_of(run, self._scenario), token=token)
         if self._failure is not None:
@@ -153,42 +117,9 @@ class ItemSearch:
         """Find the failure that is to be reported, if there is one."""
         __tracebackhide__ = True
         failure = next(filter(None, map(self._again, self._kept())), None) or self._explore()
-        if not self._asked and failure is not None and isinstance(failure.error, NonDeterminism):
-            failure = self._explore_without_equal_runs(failure, failure.error)
-        if failure is None:
-            return
-        if self._asked:
+        if failure is not None:
             self._refuse_shared_loop(failure)
             self._failure = failure
-            return
-        self._has_failed = True
-        self._has_passed = self._has_passed or failure.schedule > 1
-        obstacle = self._obstacle_in(failure)
-        if obstacle is None:
-            if self._has_passed:  # this is the best evidence if no time is left for a control
-                self._failure = failure
-            if self._limit.has_expired:
-                return
-            obstacle = self._obstacle_in_controls(failure)
-        if obstacle is None:
-            self._failure = failure
-        else:
-            self._failure = None
-            self._finding.not_explored(obstacle.reason, obstacle.detail)
-
-    def _explore_without_equal_runs(self, first: Failure, error: NonDeterminism) -> Failure | None:
-        """Continue with a test of which two runs of one schedule have differed."""
-        self._has_passed = True
-        self._finding.reason = "the test is not deterministic"
-        self._finding.detail = error.likely
-        failure: Failure | None = first
-        if error.__cause__ is None and not self._limit.has_expired:
-            self._settings |= {"strategy": "random", "audit": 0}
-            failure = self._explore()
-        if failure is not None and isinstance(failure.error, NonDeterminism):
-            # Of two equal schedules, one has failed.
-            return replace(failure, error=failure.error.__cause__ or failure.error)
-        return failure
 
     def _use_of_shared_loop(self, failure: Failure) -> str:
         """Say how the test has used the event loop of a shared fixture; empty if it has not."""
@@ -202,69 +133,24 @@ class ItemSearch:
     def _refuse_shared_loop(self, failure: Failure) -> None:
         """Fail without a token if the failure comes from a shared loop, and not from a schedule."""
         if use := self._use_of_shared_loop(failure):
-            self._finding.not_explored(SHARED_LOOP, use)
             pytest.fail(
-                f"{SHARED_LOOP} ({', '.join(self._watch.fixtures)}), whose event loop does not run "
-                f"in a simulation: {use}; give that fixture the scope 'function', or name its "
-                "server in servers=",
+                "the test uses a task or a connection of a shared async fixture "
+                f"({', '.join(self._watch.fixtures)}), whose event loop does not run in a "
+                f"simulation: {use}; give that fixture the scope 'function', or name its server in "
+                "servers=",
                 pytrace=False,
             )
-
-    def _obstacle_in(self, failure: Failure) -> _Obstacle | None:
-        """Say what in a failure shows that it is one of the simulator alone."""
-        if use := self._use_of_shared_loop(failure):
-            return _Obstacle(SHARED_LOOP, use)
-        for error in _chain(failure.error):
-            if isinstance(error, EscapedEffect):
-                return _Obstacle("a call cannot be simulated", f"{error.call} at {error.site}")
-        if not _is_finding(failure.error):
-            return _Obstacle("the test skips itself, or expects to fail", _said(failure.error))
-        if failure.refused:
-            return _Obstacle(
-                "nothing in the simulation listens at an address", _said(failure.error)
-            )
-        return None
-
-    def _obstacle_in_controls(self, failure: Failure) -> _Obstacle | None:
-        """Run the default order until it passes twice in a row, and say why if it does not."""
-        is_livelock = isinstance(failure.error, Livelock)
-        # A livelock is one only if other runs are much shorter.
-        steps = max(1, self._steps // 10) if is_livelock else self._steps
-        default = replace(decode(failure.token, None), script=Script(), failed=False)
-        for offset in range(_CONTROLS):
-            token = replace(default, seed=self._settings.get("seed", 0) + offset).encode()
-            control = self._replay(token, "guided", steps)
-            if control.ok and self._replay(token, "guided", steps).ok:
-                return None
-            self._has_passed = self._has_passed or control.ok
-            if offset and not (self._has_passed or control.recorded.drew):
-                break
-        if is_livelock:
-            reason = "the test has too many steps"
-        elif self._has_passed:
-            reason = "the test fails when it runs again"
-        else:
-            reason = "the default order fails, or the test passes only once"
-        return _Obstacle(reason, _said(failure.error))
 
     def _report_expiry(self) -> None:
         """Say that the limit has interrupted a run, or fail if that run seems never to end."""
         __tracebackhide__ = True
         limit = self._limit
-        if self._has_failed:  # there was no time to find out whether asyncio can fail like this
-            if self._finding.counted != "not explored":
-                self._finding.not_explored(_TOO_SLOW)
-        elif limit.is_stuck or (self._asked and not limit.runs):
+        if limit.is_stuck or not limit.runs:
             self._time_out()
-        elif limit.runs:
-            self._finding.counted = "with only one schedule"  # as far as is known without a verdict
-            self._note_limit(limit.runs)
-        else:
-            self._finding.not_explored(_TOO_SLOW)
+        self._note_limit(limit.runs)
 
     def _time_out(self) -> NoReturn:
         __tracebackhide__ = True
-        self._finding.not_explored(_TOO_SLOW)
         pytest.fail(
             f"Timeout (>{self._limit.seconds:g}s) from pytest-timeout: the test was interrupted in "
             f"the simulator after {self._limit.runs:,} complete runs; raise the limit, or look for "
@@ -278,16 +164,13 @@ class ItemSearch:
             f"{self._settings['schedules']:,} schedules"
         )
 
-    def _replay(
-        self, token: str, mode: Literal["strict", "guided"] = "strict", steps: int | None = None
-    ) -> Run[Any]:
-        steps = steps or self._steps
+    def _replay(self, token: str, mode: Literal["strict", "guided"] = "strict") -> Run[Any]:
         servers = self._servers
         run = replay(
             self._scenario,
             token,
             mode=mode,
-            max_steps=steps,
+            max_steps=self._steps,
             servers=servers.urls,
             reset=servers.reset,
         )
@@ -342,10 +225,9 @@ class ItemSearch:
         return self._failure_in(verdict)
 
     def _failure_in(self, verdict: Verdict) -> Failure | None:
-        """Count a verdict and note what it has not covered; return its failure."""
+        """Note what a verdict has not covered; return its failure."""
         item = self._item
         finding = self._finding
-        finding.counted = "explored" if verdict.distinct > 1 else "with only one schedule"
         never = [kind for kind, count in verdict.injected.items() if not count]
         if verdict.ok and never:
             finding.notes.append(
@@ -390,7 +272,6 @@ class ItemSearch:
             finding.fixed.append(entry)
             return None
         if run.error is not None and not isinstance(run.error, NonDeterminism):
-            finding.counted = "with only one schedule"
             return failure_of(run, self._scenario)
         finding.fixed.append(entry)
         if lost := run.misaligned:
@@ -576,25 +457,7 @@ def _quiet(item: pytest.Function) -> Generator[None]:
 
 
 def _forget_output(item: pytest.Function) -> None:
-    """Drop what the run on asyncio has printed and logged: a report shows the failing run alone."""
-    plugins = item.config.pluginmanager
-    if (reported := plugins.get_plugin("logging-plugin")) is not None:
-        reported.report_handler.clear()
-    if (capturing := plugins.get_plugin("capturemanager")) is not None:
+    """Drop what the search has written past `sys.stdout`: a report shows the failing run alone."""
+    capturing = item.config.pluginmanager.get_plugin("capturemanager")
+    if capturing is not None:
         capturing.read_global_capture()
-
-
-@contextmanager
-def _without_remains(item: pytest.Function) -> Generator[None]:
-    """Collect the sockets and coroutines of runs that were cut short, without their warnings."""
-    hook = sys.unraisablehook
-    sys.unraisablehook = lambda _: None
-    gc.freeze()  # so that the collection looks only at what the runs have made
-    try:
-        with warnings.catch_warnings(record=True):
-            yield
-            renew(item)
-            gc.collect()
-    finally:
-        gc.unfreeze()
-        sys.unraisablehook = hook

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import pytest
 from _pytest.fixtures import resolve_fixture_function
-from _pytest.skipping import xfailed_key
 from _pytest.unittest import TestCaseFunction
 from typing_extensions import override
 
@@ -103,75 +102,33 @@ def server_options_of(item: Internals) -> ServerOptions:
     return options
 
 
-class RealFixtures:
-    """The fixtures of one test outside of the simulation. The shared ones exist already."""
-
-    def __init__(self, item: Internals) -> None:
-        self._item = item
-        self._names = item.fixturenames
-        finalizers, _ = item.session._setupstate.stack[item]
-        self._shared_finalizers = len(finalizers)
-
-    def set_up(self) -> None:
-        """Create them as pytest does without this plugin."""
-        __tracebackhide__ = True
-        item = self._item
-        # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
-        item.fixturenames = list(self._names)
-        _empty_tmp_path(item)
-        item.__class__.setup(item)  # the plugin has replaced that of the instance
-
-    def tear_down(self) -> None:
-        """End them now. Without this call, pytest ends them after the test."""
-        item = self._item
-        state = item.session._setupstate
-        finalizers, _ = state.stack[item]
-        state.stack[item] = (finalizers[self._shared_finalizers :], None)
-        try:
-            state.teardown_exact(item.parent)
-        finally:
-            state.stack[item] = (finalizers[: self._shared_finalizers], None)
-            item.fixturenames = self._names
-            renew(item)
+def set_up_as_usual(item: Internals) -> None:
+    """Create the other fixtures of a test as pytest does without this plugin."""
+    __tracebackhide__ = True
+    # pytest-asyncio adds its real loop to this list, which all parameters of the test share.
+    item.fixturenames = list(item.fixturenames)
+    item.__class__.setup(item)  # the plugin has replaced that of the instance
 
 
-def take_unittest_errors(item: Internals, *, keep: bool = False) -> list[BaseException]:
-    """Return the errors that unittest has told pytest's item, since it raises nothing.
-
-    Args:
-        keep: Whether pytest is still to report them.
-    """
-    told: list[pytest.ExceptionInfo[BaseException]] = item.__dict__.get("_excinfo") or []
-    if not keep:
-        item.__dict__.pop("_excinfo", None)
-    return [each.value for each in told]
-
-
-def needs_own_loop(item: Internals, *, asked: bool) -> str:
-    """Say why a test must not even be tried on the simulated loop; empty if it may."""
-    backend = "asyncio"
-    options: dict[str, object] = {}
-    if "anyio_backend" in item.fixturenames:
-        chosen = item._request.getfixturevalue("anyio_backend")
-        if isinstance(chosen, str):
-            backend = chosen
-        else:
-            backend, options = chosen
-    if "sim" not in item.fixturenames and (backend == "trio" or item.get_closest_marker("trio")):
-        return "the test is for trio"
-    if asked:
-        return ""
-    parameters = item.name.partition("[")[2]
-    if options.get("use_uvloop") or options.get("loop_factory") or "uvloop" in parameters:
-        return "the test is for another event loop"
-    return "the test is expected to fail" if item.stash.get(xfailed_key, None) else ""
+def is_for_trio(item: Internals) -> bool:
+    """Tell whether a test needs trio's event loop, and so cannot run on the simulated one."""
+    if "sim" in item.fixturenames:
+        return False
+    if item.get_closest_marker("trio"):
+        return True
+    if "anyio_backend" not in item.fixturenames:
+        return False
+    backend = item._request.getfixturevalue("anyio_backend")
+    if not isinstance(backend, str):
+        backend, _options = backend
+    return bool(backend == "trio")
 
 
 def _is_async(function: object) -> bool:
     return iscoroutinefunction(function) or isasyncgenfunction(function)
 
 
-def renew(item: Internals) -> None:
+def _renew(item: Internals) -> None:
     """Forget the fixtures that a test had, and the instance of its class."""
     if item.cls is not None:
         item._instance = item._getinstance()
@@ -185,7 +142,7 @@ def fixtures(item: Internals, sim: Simulation) -> Generator[None]:
     state = item.session._setupstate
     shared = state.stack.pop(item)
     state.stack[item] = ([], None)
-    renew(item)
+    _renew(item)
     item.stash[SIM] = sim
     if "sim" not in item.fixturenames:
         cast("SimulatedLoop", asyncio.get_running_loop()).lend(sim.run_coroutine)
@@ -281,8 +238,10 @@ def run_test_case(item: Internals, sim: Simulation) -> None:
     vars(case)["_tearDownAsyncioRunner"] = lambda: None
     vars(case)["subTest"] = _no_subtest
     TestCaseFunction.runtest(item)
-    if errors := take_unittest_errors(item):
-        raise errors[0]
+    # unittest raises nothing, but tells the item. pytest must not report that for each schedule.
+    errors: list[pytest.ExceptionInfo[BaseException]] = vars(item).pop("_excinfo", None) or []
+    if errors:
+        raise errors[0].value
 
 
 def _no_subtest(*_message: object, **_parameters: object) -> nullcontext[None]:
@@ -292,8 +251,7 @@ def _no_subtest(*_message: object, **_parameters: object) -> nullcontext[None]:
 
 def scenario_of(item: pytest.Function) -> WithFixtures | Plain:
     """Make the scenario of a test."""
-    is_plain = "sim" in item.fixturenames or iscoroutinefunction(item.obj)  # else it runs a loop
-    if isinstance(item, TestCaseFunction) or not (is_plain and set(made_anew(item)) <= {"sim"}):
+    if isinstance(item, TestCaseFunction) or set(made_anew(item)) - {"sim"}:
         return WithFixtures(item)
     return Plain(item)
 

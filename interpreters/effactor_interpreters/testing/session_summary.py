@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.testing.regressions import KeptToken
 
@@ -31,9 +31,6 @@ class Finding:
         failed: Tokens to keep.
         fixed: Kept tokens that do not fail any more.
         story: The failure in one screen; empty if there was none.
-        counted: How the session counts the test; empty for not at all.
-        reason: Why it was not explored, or not fully, in the same words for all such tests.
-        detail: What that was in this test.
         out_of_reach: As in `Verdict`.
     """
 
@@ -42,16 +39,7 @@ class Finding:
     failed: list[KeptToken] = field(default_factory=list[KeptToken])
     fixed: list[KeptToken] = field(default_factory=list[KeptToken])
     story: str = ""
-    counted: Literal["", "explored", "with only one schedule", "not explored"] = ""
-    reason: str = ""
-    detail: str = ""
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
-
-    def not_explored(self, reason: str, detail: str = "") -> None:
-        """Count the test as one that was not explored."""
-        self.counted = "not explored"
-        self.reason = reason
-        self.detail = detail
 
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
@@ -59,28 +47,6 @@ def finding_of(data: Mapping[str, Any]) -> Finding:
     failed = [KeptToken(**each) for each in data["failed"]]
     fixed = [KeptToken(**each) for each in data["fixed"]]
     return replace(Finding(**data), failed=failed, fixed=fixed)
-
-
-def counted(findings: Mapping[str, Finding], examples: int | None) -> Iterator[str]:
-    """Say how many tests were explored, and why the others were not.
-
-    Args:
-        findings: By the name of the test.
-        examples: How many tests to name for each reason; None for all.
-    """
-    total = Counter[str](finding.counted for finding in findings.values())
-    line = f"tests: {total['explored']:,} explored in more than one schedule"
-    others = "with only one schedule", "not explored"
-    yield ", ".join([line, *(f"{total[kind]:,} {kind}" for kind in others if total[kind])])
-    groups: dict[str, list[str]] = {}
-    for test, finding in sorted(findings.items()):
-        if finding.reason:
-            line = f"  {test}: {finding.detail}".removesuffix(": ")
-            groups.setdefault(f"{finding.counted}: {finding.reason}", []).append(line)
-    for heading, lines in sorted(groups.items(), key=lambda group: -len(group[1])):
-        shown = lines[:examples]
-        yield f"{len(lines):,} {heading}{'' if shown == lines else ' (-v lists all)'}"
-        yield from shown
 
 
 def out_of_reach(findings: Iterable[Finding]) -> Iterator[str]:

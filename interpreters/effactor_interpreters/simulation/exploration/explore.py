@@ -96,7 +96,6 @@ class Failure:
         clients: Readable names of tasks and programs, by path.
         runs_in_asyncio_order: If ready tasks ran in an order that asyncio does not produce, the
             number of runs with `order="asyncio"` that found no failure. Otherwise 0.
-        refused: The addresses to which the run tried to connect, and at which nothing listened.
         is_cut_short: Whether shrinking reached its time limit, so that some deviations or faults
             may not be needed.
         cause_steps: Numbers of the trace records of the two statements that `conflict` names.
@@ -130,7 +129,6 @@ class Failure:
     dead_letters: tuple[TraceRecord, ...] = ()
     clients: dict[str, str] = field(default_factory=dict[str, str])
     runs_in_asyncio_order: int = 0
-    refused: tuple[str, ...] = ()
     is_cut_short: bool = False
     cause_steps: tuple[int, ...] = ()
     servers: RealServers = field(default=NO_SERVERS, repr=False, compare=False)
@@ -226,7 +224,6 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
         program=scenario,
         dead_letters=run.dead_letters,
         clients=run.clients,
-        refused=run.refused,
         servers=run.servers,
     )
 

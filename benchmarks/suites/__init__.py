@@ -1,1 +1,0 @@
-"""The tests of published libraries under `pytest --explore`: `python -m benchmarks.suites`."""
