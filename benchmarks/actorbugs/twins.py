@@ -24,12 +24,11 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.actorbugs.twins")
     programs(parser)
     parser.add_argument("--schedules", type=count, default=20_000, help="of each, at most")
-    parser.add_argument("--jobs", type=count, default=1, help="processes to use")
     options = parser.parse_args(arguments)
     bugs = named(options)
     failed = 0
     for bug in bugs:
-        verdict = explore(bug.fixed, options.schedules, jobs=options.jobs, **bug.twin_conditions)
+        verdict = explore(bug.fixed, options.schedules, **bug.twin_conditions)
         failed += not verdict.ok
         print(f"{bug.name}: {verdict}", flush=True)
     print(f"{failed} of {len(bugs)} failed")

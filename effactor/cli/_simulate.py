@@ -67,7 +67,6 @@ _RESET = click.option(
 @_SERVER
 @_RESET
 @click.option("--max-steps", type=_COUNT, default=MAX_STEPS, help="More steps are a livelock.")
-@click.option("--jobs", type=_COUNT, default=1, help="Number of parallel processes.")
 @click.option("--budget", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
 @click.option(
     "--html",
@@ -95,7 +94,7 @@ def simulate(
     effactor simulate shop:never_oversold
     effactor simulate shop:oversells --schedules 10000 --seed 7 --strategy random
     effactor simulate shop:never_oversold --faults shop:CRASHES
-    effactor simulate shop:never_oversold --schedules 1000000 --jobs 4 --budget 600
+    effactor simulate shop:never_oversold --schedules 1000000 --budget 600
 
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep

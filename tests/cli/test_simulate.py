@@ -317,7 +317,6 @@ def test_a_page_that_cannot_be_written_costs_nothing_else(shell: Shell) -> None:
     [
         (["--strategy", "pct(x)"], "strategy must be one of portfolio, "),
         (["--faults", "race:fine"], "faults must be Faults(...), as in Faults(crash=True), got <f"),
-        (["--strategy", "exhaustive", "--jobs", "2"], "jobs"),
         (["--budget", "0"], "--budget"),
         (["--redact", "("], "'(' is not a regular expression"),
         (["--html", "nowhere/at.html"], "there is no folder 'nowhere'"),

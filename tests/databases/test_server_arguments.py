@@ -60,11 +60,6 @@ def test_a_server_that_cannot_be_reached_is_an_error_at_once(scheme: str) -> Non
         simulate(nothing, servers=[f"{scheme}://127.0.0.1:{free_port()}"])
 
 
-def test_parallel_searches_are_refused() -> None:
-    with pytest.raises(ValueError, match="jobs=2 cannot be used with servers or reset"):
-        explore(nothing, jobs=2, reset=nothing)
-
-
 def test_a_reset_that_would_not_run_is_refused() -> None:
     def yields() -> Any:
         yield

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -17,13 +16,7 @@ if TYPE_CHECKING:
 
 
 def tells(sim: Simulation) -> None:
-    """At the top level, so that other processes can import it."""
     sim.run(free_tell(sim.spawn(Account, "account"), Add()))
-
-
-def tells_at_once(sim: Simulation) -> None:
-    accounts = [sim.spawn(Account, name) for name in "abc"]
-    sim.run_all([free_tell(account, Add()) for account in accounts])
 
 
 @pytest.mark.parametrize(
@@ -82,15 +75,6 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
         "no failure; "
         "faults: crash once"
     )
-
-
-@pytest.mark.slow
-def test_processes_come_to_the_same_verdict_with_faults() -> None:
-    # The portfolio reduces nothing where faults may come between, in none of its processes.
-    count = partial(explore, tells_at_once, 60, faults=Faults(2, crash=True, drop=True))
-    alone = count()
-    assert str(count(jobs=2)) == str(alone)
-    assert sum(alone.injected.values()) > 0
 
 
 def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:

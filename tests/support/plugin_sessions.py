@@ -36,7 +36,7 @@ FEW: Final = "--effactor-schedules=30"
 
 @pytest.fixture
 def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Session:
-    """Write a file of tests and run pytest on it, in this process if no others are needed."""
+    """Write a file of tests and run pytest on it, in this process."""
     here = str(Path(__file__).parent)
     monkeypatch.setattr(sys, "path", [here, *sys.path])
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([here, os.environ.get("PYTHONPATH", "")]))
@@ -47,9 +47,6 @@ def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Sessi
         pytester.makepyfile(**{name: LOST_UPDATE + body})
         if not any("asyncio" in argument for argument in arguments):
             arguments = (*arguments, *STRICT)
-        # A session with jobs needs a process of its own: multiprocessing cannot be imported twice.
-        if "jobs" in body or any("jobs" in argument for argument in arguments):
-            return pytester.runpytest_subprocess(*plugin_options(), *arguments)
         return pytester.runpytest(*plugin_options(), *arguments)
 
     return run

@@ -214,7 +214,7 @@ import asyncio
 @pytest.mark.parametrize("seconds", [60, 5, 7, 8])
 async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), seconds)
 """
-    result = session(body, *AUTO, FEW, "-n2", "-q", "--effactor-jobs=1")
+    result = session(body, *AUTO, FEW, "-n2", "-q")
     result.stdout.fnmatch_lines(
         [
             "*= effactor =*",

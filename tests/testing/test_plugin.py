@@ -226,7 +226,6 @@ def test_runs(): assert len(runs) == EXPECTED
         ("--effactor-schedules=0", "must be a whole number of at least 1, got '0'"),
         ("--effactor-seed=-1", "must be a whole number of at least 0, got '-1'"),
         ("--effactor-strategy=luck", "strategy must be one of portfolio, random"),
-        ("--effactor-jobs=many", "must be a whole number of at least 1, got 'many'"),
         ("--effactor-budget=0", "must be a number of seconds above 0, got '0'"),
     ],
 )
@@ -281,45 +280,6 @@ def test_a_token_of_another_test_is_refused(session: Session) -> None:
     result = session(body.replace("test_a", "test_b"), command[-1])
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*does not belong to the scenario 'test_b'*"])
-
-
-@pytest.mark.slow
-def test_processes_share_the_schedules_of_a_test(session: Session) -> None:
-    body = """
-@pytest.mark.parametrize("k", [2])
-def test_rare(sim, k):
-    assert lose(sim, 4) != k - 1
-
-class TestIt:
-    def test_method(self, sim):
-        assert lose(sim, 3) > 0
-
-def test_local(sim, request):
-    assert lose(sim, 3) > 0
-
-@pytest.mark.explore(strategy="dpor")
-def test_steps(sim):
-    lose(sim)
-"""
-    alone = session(body, FEW, "--effactor-strategy=random", "-kmethod or rare")
-    shared = session(
-        body, FEW, "--effactor-strategy=random", "-kmethod or rare", "--effactor-jobs=2"
-    )
-    for result in (alone, shared):
-        result.assert_outcomes(failed=1, passed=1, deselected=2)
-    assert command_of(alone) == command_of(shared)
-
-    rest = session(body, "-klocal or steps", "--effactor-jobs=2", "--effactor-schedules=20")
-    rest.assert_outcomes(passed=2, deselected=2)
-    rest.stdout.fnmatch_lines(
-        [
-            "*test_local: explored in one process: *these fixtures*",
-            "*test_steps: explored in one process: the strategy 'dpor' derives each*",
-        ]
-    )
-    asked = session("@pytest.mark.explore(jobs=2)" + body[body.index("\ndef test_local") :])
-    asked.stdout.fnmatch_lines(["*jobs=2, the scenario test_local must be picklable*"])
-    asked.assert_outcomes(failed=1, passed=1)
 
 
 # ------------------------------------------------------------------------ refusals

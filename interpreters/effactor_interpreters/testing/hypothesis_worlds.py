@@ -216,7 +216,7 @@ class World:
             self._ran = []
         if len(self._ran) < len(self._given):
             return replay(scenario, self._given[len(self._ran)])
-        return self._trials(scenario).repeated({}, 0)
+        return self._trials(scenario).in_default_order()
 
     def _searched(self, scenario: Any, numbers: Numbers) -> Run[Any]:
         trials = self._trials(scenario, numbers.below(_SEEDS))

@@ -6,7 +6,6 @@ import argparse
 import difflib
 import inspect
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypeVar
 
@@ -61,7 +60,6 @@ _READ: Final[dict[str, Callable[[str], Any]]] = {
     "schedules": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
     "seed": _reader(int, "a whole number of at least 0", lambda number: number >= 0),
     "strategy": _strategy,
-    "jobs": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
     "budget": _reader(float, "a number of seconds above 0", lambda seconds: seconds > 0),
     "order": _reader(str, "'asyncio' or 'any'", lambda order: order in {"asyncio", "any"}),
     "max_delay": _reader(float, "a number of seconds from 0 to inf", lambda seconds: seconds >= 0),
@@ -71,7 +69,6 @@ _HELP: Final = {
     "schedules": f"number of schedules to try for each explored test (default: {SCHEDULES})",
     "seed": "seed of the schedules (default: 0); the same seed tries the same schedules",
     "strategy": "how to choose the schedules (default: portfolio)",
-    "jobs": "number of parallel processes for one test (default: 1)",
     "budget": "time limit for the schedules of a test, in seconds",
     "order": "order of ready tasks: asyncio or any (default: any)",
     "max_delay": "seconds by which calls may be late in one run (default: 1)",
@@ -140,23 +137,12 @@ def marked(item: pytest.Item) -> dict[str, Any]:
     return arguments
 
 
-@dataclass(frozen=True, slots=True)
-class SearchSettings:
-    """How to explore a test.
+def settings_of(item: pytest.Item) -> dict[str, Any]:
+    """Return the arguments of `explore` for a test, without `servers` and `reset`.
 
-    Attributes:
-        arguments: Those of `explore`, by name, without `servers` and `reset`.
-        mark_sets_jobs: Whether the test itself asks for the number of processes.
+    The command line wins over the test's mark, and that over the file.
     """
-
-    arguments: dict[str, Any]
-    mark_sets_jobs: bool
-
-
-def settings_of(item: pytest.Item) -> SearchSettings:
-    """Say how to explore a test: the command line wins over its mark, that over the file."""
     mark = {name: value for name, value in marked(item).items() if name not in {"servers", "reset"}}
     options = {name: item.config.getoption(f"effactor_{name}") for name in _READ}
     given = {name: value for name, value in options.items() if value is not None}
-    arguments = {"schedules": SCHEDULES} | configured(item.config) | mark | given
-    return SearchSettings(arguments, mark_sets_jobs="jobs" in mark and "jobs" not in given)
+    return {"schedules": SCHEDULES} | configured(item.config) | mark | given

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import math
 import os
-import pickle
 import re
 import shlex
 import sys
@@ -28,7 +27,6 @@ from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.scenario.arguments import scenario_name
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
-from effactor_interpreters.simulation.strategies import strategy_of
 from effactor_interpreters.testing.options import settings_of
 from effactor_interpreters.testing.regressions import KeptToken, kept
 from effactor_interpreters.testing.scenarios import scenario_of
@@ -62,13 +60,11 @@ class ItemSearch:
         servers: ServerOptions,
         watch: SharedLoopWatch,
     ) -> None:
-        settings = settings_of(item)
         self._item = item
         self._finding = finding
         self._servers = servers
         self._watch = watch
-        self._settings = settings.arguments
-        self._mark_sets_jobs = settings.mark_sets_jobs
+        self._settings = settings_of(item)
         self._steps: int = self._settings.get("max_steps", MAX_STEPS)
         self._scenario = scenario_of(item)
         self._limit = TimeLimit(item)
@@ -190,9 +186,6 @@ class ItemSearch:
     def _explore(self) -> Failure | None:
         __tracebackhide__ = True
         arguments = dict(self._settings)
-        if arguments.get("jobs", 1) != 1 and not self._mark_sets_jobs and (why := self._alone()):
-            self._finding.notes.append(f"{self._item.nodeid}: explored in one process: {why}")
-            arguments["jobs"] = 1
         is_limited = _exceeds(arguments.get("budget"), self._limit.budget)
         if is_limited:
             arguments["budget"] = self._limit.budget
@@ -244,17 +237,6 @@ class ItemSearch:
         finding.hits = dict(verdict.hits)
         finding.out_of_reach = dict(verdict.out_of_reach)
         return None
-
-    def _alone(self) -> str:
-        """Say why several processes cannot explore this test; empty if they can."""
-        strategy = self._settings.get("strategy", "portfolio")
-        if not strategy_of("explore", strategy, 0).samples:
-            return f"the strategy {strategy!r} derives each schedule from the previous one"
-        try:
-            pickle.dumps(self._scenario)
-        except Exception as error:  # pickle raises errors of many classes
-            return f"{type(error).__name__}: {error}"
-        return ""
 
     def _again(self, entry: KeptToken) -> Failure | None:
         """Run a kept token; return its failure, or note what is to be said of it."""

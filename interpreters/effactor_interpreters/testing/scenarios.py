@@ -8,10 +8,8 @@ way to set a test up again, which is why this module uses its private names.
 from __future__ import annotations
 
 import asyncio
-import importlib.util
 import inspect
 import shutil
-import sys
 from contextlib import contextmanager, nullcontext
 from inspect import isasyncgenfunction, iscoroutinefunction
 from types import SimpleNamespace
@@ -20,7 +18,6 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 import pytest
 from _pytest.fixtures import resolve_fixture_function
 from _pytest.unittest import TestCaseFunction
-from typing_extensions import override
 
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.pauses import declare_test
@@ -28,7 +25,6 @@ from effactor_interpreters.testing.server_options import ServerOptions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
-    from pathlib import Path
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -279,17 +275,9 @@ class WithFixtures:
             value = item.obj(**{name: item.funcargs[name] for name in names})
             return sim.run_coroutine(value) if inspect.iscoroutine(value) else value
 
-    @override
-    def __getstate__(self) -> Any:
-        """Refuse to be sent to another process, where pytest does not run."""
-        anew = ", ".join(name for name in made_anew(self._item) if name != "sim")
-        raise TypeError(
-            f"pytest creates these fixtures for each schedule, and only in this process: {anew}"
-        )
-
 
 class Plain:
-    """A test without such fixtures. It is quicker, and can be sent to other processes."""
+    """A test without such fixtures. It is quicker, because pytest has nothing to set up."""
 
     def __init__(self, item: pytest.Function) -> None:
         node: Internals = item
@@ -297,7 +285,6 @@ class Plain:
         value_of = node._request.getfixturevalue
         self.__name__: str = item.name
         self._module: Any = node.module
-        self._path = item.path
         classes = [each.name for each in item.listchain() if isinstance(each, pytest.Class)]
         self._place = (*classes, node.originalname)
         self._arguments = {name: value_of(name) for name in names if name != "sim"}
@@ -312,25 +299,3 @@ class Plain:
                 found = found()
         declare_test(found)
         return found(**self._arguments, **({"sim": sim} if self._takes_sim else {}))
-
-    @override
-    def __getstate__(self) -> dict[str, Any]:
-        """Remember where the test's module is, in place of the module."""
-        return {**vars(self), "_module": self._module.__name__}
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        """Import the module from its file."""
-        vars(self).update(state, _module=_module(state["_module"], state["_path"]))
-
-
-def _module(name: str, path: Path) -> Any:
-    """Import a file of tests under the name it has in the process that collected it."""
-    if name in sys.modules:
-        return sys.modules[name]
-    spec = importlib.util.spec_from_file_location(name, path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[name] = module
-    spec.loader.exec_module(module)
-    return module

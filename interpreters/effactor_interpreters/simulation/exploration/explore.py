@@ -37,7 +37,6 @@ from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
-from effactor_interpreters.simulation.exploration.processes import Work, share
 from effactor_interpreters.simulation.exploration.reduction import reduced
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
@@ -59,7 +58,6 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
-from effactor_interpreters.simulation.strategies.strategy import Strategy
 
 _NAMED: Final = 3
 """Timers that a verdict names."""
@@ -344,7 +342,6 @@ def explore(
     duplicating: bool = False,
     jitter: float = JITTER,
     max_steps: int = MAX_STEPS,
-    jobs: int = 1,
     budget: Duration | None = None,
     progress: Callable[[int, int], object] | None = None,
     audit: float = 0.01,
@@ -385,9 +382,6 @@ def explore(
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.
         max_steps: Number of steps after which a run counts as a livelock.
-        jobs: Number of parallel processes. It does not change the result. More than one needs a
-            scenario that can be pickled, such as a function at the top level of a module, and a
-            strategy that chooses schedules at random.
         budget: Time limit for the search, in seconds; None for no limit. After a failure, the same
             time is available again to reduce and explain it. Without a limit, shrinking ends when
             nothing more can be removed, or after 60 seconds.
@@ -405,10 +399,8 @@ def explore(
         The result, with the first failure if there is one.
 
     Raises:
-        TypeError: If *scenario* is neither a program nor a function, or cannot be pickled for other
-            processes.
+        TypeError: If *scenario* is neither a program nor a function.
         ValueError: If another argument is out of range.
-        RuntimeError: If a process ends too early.
         ConnectionError: If one of *servers* cannot be reached, stops answering, or is in use by
             another search.
     """
@@ -425,38 +417,40 @@ def explore(
     plan = trials.plan(strategy)
     if budget is not None:
         budget = to_seconds(budget)
-    _check_search(plan, strategy, jobs, budget, audit)
+    _check_search(budget, audit)
     expected = "a function of the number of runs and of steps"
     check_callable("explore", "progress", progress, expected, optional=True)
-    work = Work(trials, schedules, strategy, budget)
-    if jobs > 1 and real:
-        raise ValueError(
-            f"explore: jobs={jobs} cannot be used with servers or reset, because the processes "
-            "would change each other's data; use jobs=1"
-        )
-    if jobs > 1:
-        return _verdict(work, share(work, jobs, progress))
+    request = _Request(trials, schedules, strategy, budget)
     with guarded():  # one campaign, so that the databases stay claimed until the report is made
         found = search(plan, trials, schedules, _deadline(budget), progress=progress)
-        return _verdict(work, found)
+        return _verdict(request, found)
+
+
+@dataclass(frozen=True, slots=True)
+class _Request:
+    """The checked arguments of `explore`.
+
+    Attributes:
+        trials: How each schedule is run.
+        schedules: How many to try.
+        strategy: The strategy's name.
+        budget: Seconds after which no other run begins, or None.
+    """
+
+    trials: Trials
+    schedules: int
+    strategy: str
+    budget: float | None
 
 
 def _deadline(budget: float | None) -> float | None:
     return None if budget is None else perf_counter() + budget
 
 
-def _finding(work: Work, found: SearchOutcome) -> ReducedRun | None:
+def _finding(request: _Request, found: SearchOutcome) -> ReducedRun | None:
     """Return the run to report; None if the search has found nothing."""
-    trials = work.trials
+    trials = request.trials
     failing = found.failing
-    if found.failure is not None:
-        failing = trials.repeated(found.failure.choices, found.failure.draw)
-        if failing.error is None:
-            failing.error = trials.difference(failing, found.failure.draw) or NonDeterminism(
-                f"the failure of schedule {found.failure.number}",
-                "none in the process that tells it",
-            )
-            return ReducedRun(failing)
     if failing is None:
         return _never_true(trials, found)
     if found.unstable is not None:
@@ -464,7 +458,7 @@ def _finding(work: Work, found: SearchOutcome) -> ReducedRun | None:
         return ReducedRun(failing)
     try:
         # To shrink and explain a failure may take as long again as the search, and no longer.
-        return reduced(trials, found, failing, _deadline(work.budget))
+        return reduced(trials, found, failing, _deadline(request.budget))
     except SearchInterrupted:
         return ReducedRun(failing, is_cut_short=True)
 
@@ -474,28 +468,28 @@ def _never_true(trials: Trials, found: SearchOutcome) -> ReducedRun | None:
     missed = next((name for name, count in found.hits.items() if not count), None)
     if missed is None:
         return None
-    run = trials.repeated({}, 0)
+    run = trials.in_default_order()
     run.error = Violation("sometimes", missed, 0)
     return ReducedRun(run)
 
 
-def _failure(work: Work, found: SearchOutcome) -> Failure | None:
-    finding = _finding(work, found)
+def _failure(request: _Request, found: SearchOutcome) -> Failure | None:
+    finding = _finding(request, found)
     if finding is None:
         return None
-    again = partial(observe, work.trials.scenario, finding.run.servers, work.trials.max_steps)
+    again = partial(observe, request.trials.scenario, finding.run.servers, request.trials.max_steps)
     failure = replace(
-        failure_of(finding.run, work.trials.scenario),
+        failure_of(finding.run, request.trials.scenario),
         schedule=found.runs,
-        schedules=work.schedules,
-        strategy=work.strategy,
-        seed=work.trials.seed,
+        schedules=request.schedules,
+        strategy=request.strategy,
+        seed=request.trials.seed,
         relevant=finding.relevant,
         passing=finding.passing.lines,
         passing_token=finding.passing.token,
         conflict=finding.conflict,
         cause_steps=finding.cause_steps,
-        conditions=tuple(work.trials.conditions.in_words()),
+        conditions=tuple(request.trials.conditions.in_words()),
         reruns=finding.reruns,
         runs_in_asyncio_order=finding.runs_in_asyncio_order,
         is_cut_short=finding.is_cut_short,
@@ -511,11 +505,11 @@ def _failure(work: Work, found: SearchOutcome) -> Failure | None:
     return failure if story is None else replace(failure, race=story.sentence())
 
 
-def _verdict(work: Work, found: SearchOutcome) -> Verdict:
-    conditions = work.trials.conditions
-    failure = _failure(work, found)
+def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
+    conditions = request.trials.conditions
+    failure = _failure(request, found)
     # What is planned may make a difference between orders that `dpor` takes to be the same.
-    is_complete = (work.strategy != "dpor" or conditions.reduces) and not found.left_out
+    is_complete = (request.strategy != "dpor" or conditions.reduces) and not found.left_out
     return Verdict(
         ok=failure is None,
         runs=found.runs,
@@ -525,8 +519,8 @@ def _verdict(work: Work, found: SearchOutcome) -> Verdict:
         distinct=len(found.seen),
         steps=found.steps,
         hits=dict(found.hits),
-        strategy=work.strategy,
-        seed=work.trials.seed,
+        strategy=request.strategy,
+        seed=request.trials.seed,
         # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
         floors={} if conditions.may_fail else found.floors,
         conditions=conditions,
@@ -538,13 +532,7 @@ def _verdict(work: Work, found: SearchOutcome) -> Verdict:
     )
 
 
-def _check_search(plan: Strategy, strategy: str, jobs: int, budget: Any, audit: Any) -> None:
-    check_count("explore", "jobs", jobs)
-    if jobs > 1 and not plan.samples:
-        raise ValueError(
-            f'explore: jobs={jobs} needs a strategy that draws its schedules, such as "portfolio"; '
-            f"{strategy!r} derives each schedule from the previous one, so it needs jobs=1"
-        )
+def _check_search(budget: Any, audit: Any) -> None:
     is_number = isinstance(budget, int | float) and not isinstance(budget, bool)
     if budget is not None and not (is_number and budget > 0):
         raise ValueError(

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.recording import TimerName
@@ -25,48 +25,12 @@ RUNS_BETWEEN_COLLECTIONS: Final = 20
 """With 100, runs take a sixth longer: the garbage does not fit into the processor's caches."""
 
 
-class RunSummary(NamedTuple):
-    """What a search counts of one run. Unlike the run, it can be sent to another process.
-
-    Attributes:
-        key: The hash of its schedule; None if the run was abandoned.
-        steps: Its events.
-        hits: How often each `sometimes` was true, by name.
-        injected: How many faults happened, by their kind.
-        allowed: Number of allowed errors that no sender received, by class.
-        left_out: What rules of thumb have kept from being chosen.
-        needed: For each timer, the nanoseconds of `max_delay` with which it could fire.
-    """
-
-    key: int | None
-    steps: int
-    hits: dict[str, int]
-    injected: dict[str, int]
-    allowed: dict[str, int]
-    left_out: tuple[str, ...]
-    needed: list[tuple[TimerName, int]]
-
-
-class FailingSchedule(NamedTuple):
-    """How to repeat a run that has failed in another process.
-
-    Attributes:
-        number: Its number in the search, from 1.
-        draw: What was added to its seed.
-        choices: The choices that were not the default, as index taken by position.
-    """
-
-    number: int
-    draw: int
-    choices: dict[int, int]
-
-
 @dataclass(slots=True)
 class SearchOutcome:
     """What a search came upon.
 
     Attributes:
-        runs: Schedules that were run, those of other processes included.
+        runs: Schedules that were run.
         steps: Events in all of them.
         hits: How often each `sometimes` was true, by name.
         injected: How many faults happened, by their kind.
@@ -79,8 +43,7 @@ class SearchOutcome:
         exhausted: Whether these schedules are all there are.
         bound: Deviations of which all schedules have been tried, if they are counted.
         floors: Least probability with which a bug would have been found, by its depth.
-        failing: The run that failed, if it happened in this process.
-        failure: The schedule of the run that failed in another one.
+        failing: The run that failed.
         unstable: Why the run that failed cannot be repeated; None if it can.
         draw: What was added to the seed of the run that failed.
         shared: Objects that actors share, which keep `dpor` from knowing all orders that matter.
@@ -100,23 +63,24 @@ class SearchOutcome:
     bound: int | None = None
     floors: dict[int, float] = field(default_factory=dict[int, float])
     failing: Run[Any] | None = None
-    failure: FailingSchedule | None = None
     unstable: BaseException | None = None
     draw: int = 0
     shared: tuple[str, ...] = ()
 
-    def add(self, run: RunSummary) -> None:
+    def add(self, run: Run[Any]) -> None:
         """Count one run."""
         self.runs += 1
         self.steps += run.steps
-        self.again = run.key in self.seen
-        if run.key is not None:
-            self.seen.add(run.key)
+        self.drew = self.drew or run.recorded.drew
+        key = _key_of(run)
+        self.again = key in self.seen
+        if key is not None:
+            self.seen.add(key)
         self.hits.update(run.hits)
         self.injected.update(run.injected)
         self.allowed.update(run.allowed)
-        self.left_out |= dict.fromkeys(run.left_out)
-        for timer, delay in run.needed:
+        self.left_out |= dict.fromkeys(run.recorded.left_out)
+        for timer, delay in run.recorded.needed:
             self.needed[timer] = min(delay, self.needed.get(timer, delay))
 
     def has_passed(self, run: Run[Any], failing: Run[Any]) -> bool:
@@ -125,7 +89,7 @@ class SearchOutcome:
             return False  # each run tried one outcome of that
         if run.recorded.choices == failing.recorded.choices:
             return self.again
-        return key_of(run) in self.seen
+        return _key_of(run) in self.seen
 
 
 def search(
@@ -135,27 +99,15 @@ def search(
     deadline: float | None = None,
     *,
     progress: Callable[[int, int], object] | None = None,
-    wanted: Callable[[int], bool] | None = None,
-    ran: Callable[[int, Run[Any]], object] | None = None,
 ) -> SearchOutcome:
-    """Run what a strategy proposes, until a run fails or enough have passed.
-
-    Args:
-        wanted: Whether to run the schedule of this number, counted from 1, or to pass over
-            it. None runs them all.
-    """
+    """Run what a strategy proposes, until a run fails or enough have passed."""
     found = SearchOutcome()
     with guarded(), without_gc():
         for number in takewhile(lambda _: not plan.done, range(1, schedules + 1)):
             chooser, draw = plan.propose()
-            if wanted is not None and not wanted(number):
-                continue
             run = trials.once(chooser, draw)
             plan.observe(run.recorded)
-            found.drew = found.drew or run.recorded.drew
-            found.add(summary_of(run))
-            if ran is not None:
-                ran(number, run)
+            found.add(run)
             if progress is not None:
                 progress(found.runs, found.steps)
             if run.error is None:
@@ -176,21 +128,8 @@ def search(
     return found
 
 
-def summary_of(run: Run[Any]) -> RunSummary:
-    """Return what a search counts of a run."""
-    return RunSummary(
-        key=key_of(run),
-        steps=run.steps,
-        hits=run.hits,
-        injected=run.injected,
-        allowed=run.allowed,
-        left_out=run.recorded.left_out,
-        needed=run.recorded.needed,
-    )
-
-
-def key_of(run: Run[Any]) -> int | None:
-    """Hash the schedule of a run, the same in every process.
+def _key_of(run: Run[Any]) -> int | None:
+    """Hash the schedule of a run.
 
     Returns:
         The hash; None if the run was abandoned, because it could show nothing new.

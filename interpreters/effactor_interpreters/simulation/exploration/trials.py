@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.errors import Livelock, NonDeterminism
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
-from effactor_interpreters.simulation.choices.script import FollowingChoices
+from effactor_interpreters.simulation.choices.script import FollowingChoices, default
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.exploration.search_loop import (
     SearchOutcome,
@@ -70,7 +70,7 @@ class ReducedRun:
 
 @dataclass(frozen=True, slots=True)
 class Trials:
-    """How the schedules of one exploration are run; can be sent to other processes.
+    """How the schedules of one exploration are run.
 
     Attributes:
         scenario: The scenario.
@@ -117,10 +117,10 @@ class Trials:
         """Search with the portfolio and without audits, for a failure that is known to exist."""
         return search(self.plan("portfolio"), replace(self, share=0), schedules, deadline)
 
-    def repeated(self, choices: dict[int, int], draw: int) -> Run[Any]:
-        """Run the schedule that another process has run."""
+    def in_default_order(self) -> Run[Any]:
+        """Run the schedule without deviations."""
         with guarded():
-            return self.once(FollowingChoices(choices, strict=True), draw)
+            return self.once(default, 0)
 
     def audited(self, number: int, run: Run[Any], draw: int) -> NonDeterminism | None:
         """Run a schedule a second time, if it is one that is to be audited.

@@ -32,7 +32,7 @@ DEPTHS: Final = (1, 2, 3)
 
 
 MEASURED: Final = 10
-"""Runs by which the horizon is measured. No more, so that processes can share the later ones."""
+"""Runs by which the horizon is measured."""
 
 
 UNFAIR: Final = 20
@@ -121,8 +121,6 @@ class ProbabilisticConcurrencyTesting(Sampling):
         depth: Ordering constraints of the bugs it is after; None for 1, 2 and 3 in turn.
     """
 
-    _measured = MEASURED
-
     def __init__(self, seed: int, depth: int | None = None) -> None:
         super().__init__(seed)
         self._depths = DEPTHS if depth is None else (depth,)
@@ -146,7 +144,6 @@ class ProbabilisticConcurrencyTesting(Sampling):
     def sample(self, number: int) -> Chooser:
         """Draw the chains of the *number*-th run, counted from 1."""
         depth = self._depths[number % len(self._depths)]
-        # Counted here, not when it has run: it may be another process that runs it.
         self._tried[depth] = self._tried.get(depth, 0) + 1
         self._chooser = Chains(
             f"{self._seed}:{number}:pct", depth, self._horizon, UNFAIR * self._least

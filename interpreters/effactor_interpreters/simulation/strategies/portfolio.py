@@ -33,8 +33,6 @@ class Portfolio(Strategy):
     If tasks of asyncio compete, every third run holds one of them back, or one of their requests.
     """
 
-    samples = True
-
     def __init__(self, seed: int, *, reduces: bool = True) -> None:
         """Begin; *reduces* says whether `dpor` takes its turn, which knows nothing of faults."""
         super().__init__(seed)
@@ -69,7 +67,6 @@ class Portfolio(Strategy):
             who = "p"
         self._member = self._members[who]
         proposal = self._member.propose()
-        self.independent: bool = self._member.independent
         if proposal.draw and self._turns == _TURNS_WITH_TASKS:
             # Each member counts its own draws, so with more members, more runs would have the
             # same faults and random numbers.

@@ -20,9 +20,7 @@ if TYPE_CHECKING:
 class Sampling(Strategy):
     """The default order first, then a schedule of its own for each run."""
 
-    samples = True
     _runs = -1
-    _measured = 1  # runs that all processes make
 
     def sample(self, number: int) -> Chooser:
         """Draw the schedule of the *number*-th run, counted from 1."""
@@ -32,7 +30,6 @@ class Sampling(Strategy):
     def propose(self) -> Proposal:
         """Propose the next run."""
         self._runs += 1
-        self.independent: bool = self._runs >= self._measured
         if self._runs == 0:
             return Proposal(default, 0)
         return Proposal(self.sample(self._runs), self._runs)

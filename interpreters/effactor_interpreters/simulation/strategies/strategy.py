@@ -33,16 +33,11 @@ class Strategy:
         bound: Largest number of deviations of which all schedules have been tried; None where the
             strategy does not count them.
         shared: What actors share that is not tracked, in words: then nothing is exhausted.
-        samples: Whether it draws its schedules, so that processes can share them.
-        independent: Whether later proposals need not know what became of the last one. Processes
-            that share the schedules then need not all run it.
     """
 
     exhausted: bool = False
     bound: int | None = None
     shared: tuple[str, ...] = ()
-    samples: bool = False
-    independent: bool = False
 
     def __init__(self, seed: int) -> None:
         self._seed = seed

@@ -1,0 +1,27 @@
+"""A search ends when its time is spent, and tells how far it has come."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from races import never_none
+
+from effactor.interpreters import explore
+
+
+def test_progress_is_told_after_each_run() -> None:
+    seen: list[tuple[int, int]] = []
+    verdict = explore(never_none, 10, progress=lambda runs, steps: seen.append((runs, steps)))
+    assert [runs for runs, _ in seen] == list(range(1, 11))
+    assert seen[-1] == (verdict.runs, verdict.steps)
+
+
+@pytest.mark.parametrize("budget", [0, -1.0, float("nan"), True, "1"])
+def test_a_budget_that_is_none_is_refused(budget: Any) -> None:
+    with pytest.raises(ValueError, match="explore: budget must be a number of seconds above 0"):
+        explore(never_none, budget=budget)
+
+
+def test_no_schedule_begins_after_the_budget_is_spent() -> None:
+    assert explore(never_none, 1_000_000, budget=1e-9).runs == 1
