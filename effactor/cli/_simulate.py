@@ -14,7 +14,7 @@ import effactor.cli._console as console
 from effactor.cli._console import FAILURE, INTERRUPTED, SUCCESS, WrongInput, json_option, progress
 from effactor.cli._targets import load, load_scenario
 from effactor.cli._tracebacks import users_traceback
-from effactor.errors import BadToken, Violation
+from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS, times
 from effactor_interpreters.simulation.events.in_flight import ORDERS
 from effactor_interpreters.simulation.exploration.explore import Verdict, explore
@@ -191,7 +191,9 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, object]
 @click.command
 @_SCENARIO
 @click.argument("token")
-@click.option("--guided", is_flag=True, help="Find the same events although the code has changed.")
+@click.option(
+    "--guided", is_flag=True, help="Look for the same events although the code has changed."
+)
 @click.option("--trace", "whole_trace", is_flag=True, help="Print the complete trace.")
 @_SERVER
 @_RESET
@@ -247,6 +249,11 @@ def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str
             lines = [ending]
         else:
             lines = [_with_options(users_traceback(error))]
+    if run.misaligned and not isinstance(error, NonDeterminism):
+        lines.append(
+            f"{run.misaligned:,} of the token's deviations and faults could not be replayed; "
+            "run effactor simulate to search again"
+        )
     lines.append("")
     if whole_trace:
         lines += run.trace.to_text().splitlines()

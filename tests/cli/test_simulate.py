@@ -36,6 +36,12 @@ RACE = """
 
     def grown(sim):
         other = sim.spawn(Last, "other")
+        sim.run(free_ask(other, "hello"))
+        race(sim)
+
+
+    def renumbered(sim):
+        other = sim.spawn(Last, "other")
         sim.run(free_ask(other, "hello").named("a"))
         race(sim)
 
@@ -103,6 +109,12 @@ def test_a_changed_scenario_is_replayed_by_what_is_alike(shell: Shell) -> None:
     guided = shell.effactor("replay", "race:grown", token, "--guided")
     assert guided.status == 1
     assert guided.out.startswith("Violation: 'b is last' must always hold")
+
+
+def test_a_guided_replay_says_what_it_could_not_place(shell: Shell) -> None:
+    token = token_in(shell.effactor("simulate", "race:race").out)
+    guided = shell.effactor("replay", "race:renumbered", token, "--guided")
+    assert "1 of the token's deviations and faults could not be replayed" in guided.out
 
 
 def test_trace_lists_everything_that_happened(shell: Shell) -> None:

@@ -81,6 +81,11 @@ def test_what_is_written_can_be_read() -> None:
         assert decode(recording.encode(), "shop") == recording
 
 
+def test_a_stored_token_that_says_that_its_run_failed_is_read() -> None:
+    stored = "ef5:CWQBMUyiAAAHAABE6g"
+    assert decode(stored, "shop") == Recording("shop", 7, Conditions("causal", order="asyncio"))
+
+
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []
     for number in (5, 50):

@@ -150,8 +150,6 @@ FaultPlace: TypeAlias = Literal[
 
 
 IDENTITY_BYTES: Final = 6
-NAMES: Final = ((36, 0xFFF), (24, 0xFFF), (16, 0xFF))
-"""Where an identity has the hashes of its source, its target and its kind: bits to shift, mask."""
 _NUMBERED: Final = re.compile(r"#\w+")
 _DIGITS: Final = re.compile(r"\d+")
 
@@ -159,8 +157,7 @@ _DIGITS: Final = re.compile(r"\d+")
 def identity(event: SimulatedEvent) -> int:
     """Hash what an event is, equally in every process.
 
-    In parts, so that a changed program's events are recognised: numbers shift when something
-    is added, and names stay.
+    Tokens hold these hashes, so a change here makes stored tokens useless.
 
     Returns:
         `IDENTITY_BYTES` bytes: who caused it, whom it happens to and what it is, all three
@@ -280,13 +277,11 @@ class Retracing:
     Attributes:
         left: Deviations that have not been followed yet.
         forced: How many were followed although the events were different.
-        lost: How many had no place from the beginning, and are not in the script.
     """
 
     def __init__(self, script: Script, mode: Mode) -> None:
         self.left: dict[int, Deviation] = {each.position: each for each in script.deviations}
         self.forced: int = 0
-        self.lost: int = 0
         self.script: Script = script
         self.mode: Mode = mode
 

@@ -1,13 +1,12 @@
 """Write and read tokens: one line of text that replays a run.
 
-`ef5:` and base64 of: conditions (order, delivery, whether it failed), jitter, delay, fingerprints
+`ef5:` and base64 of: conditions (order, delivery), jitter, delay, fingerprints
 of the scenario's name and of the program, seed, deviations, faults, checksum. A deviation is the
 distance from the previous one, the index, and the identities of the event and of the default; a
 fault says what happened to whom, so that it needs no plan to happen again. So a token is as long as
 the run has deviations and faults, and does not depend on hash seeds, addresses or source text.
 
-Older formats are refused. `ef1:` has no faults, and `ef2:` named events by one hash, numbers
-included, by which no event can be recognised once a number has shifted.
+Older formats are refused.
 """
 
 from __future__ import annotations
@@ -65,7 +64,6 @@ class Recording:
         conditions: What could vary; the faults are in the script.
         script: What the run did against the default.
         program: Fingerprint of what the programs and actors did: see `fingerprint`.
-        failed: Whether the run failed.
     """
 
     scenario: str
@@ -73,13 +71,12 @@ class Recording:
     conditions: Conditions
     script: Script = field(default_factory=Script)
     program: int = 0
-    failed: bool = False
 
     def encode(self) -> str:
         """Write the token."""
         data = bytearray()
         had = self.conditions
-        delivery = ORDERS.index(had.delivery) + len(ORDERS) * self.failed
+        delivery = ORDERS.index(had.delivery)
         _varint(data, TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery)
         _varint(data, round(had.jitter * _JITTERS))
         _text(data, repr(had.max_delay).removesuffix(".0"))
@@ -174,7 +171,8 @@ def decode(token: str, scenario: str | None) -> Recording:
 
 def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
     conditions, order = divmod(reader.varint(), len(TASK_ORDERS))
-    failed, delivery = divmod(conditions, len(ORDERS))
+    # Some stored tokens also say here that their run failed. A replay does not need that.
+    delivery = conditions % len(ORDERS)
     jitter, max_delay = reader.varint() / _JITTERS, float(reader.text())
     if not max_delay >= 0:
         raise ValueError(max_delay)
@@ -202,7 +200,7 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
         )
     script = Script(tuple(deviations), tuple(faults))
     had = Conditions(ORDERS[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay)
-    return Recording(scenario or "", seed, had, script, program, failed > 0)
+    return Recording(scenario or "", seed, had, script, program)
 
 
 def _text(data: bytearray, text: str) -> None:

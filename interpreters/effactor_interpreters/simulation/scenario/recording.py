@@ -118,7 +118,7 @@ class RecordedChoices:
         """Mark the run as one that repeats a script, and count what it could not repeat."""
         self.repeats = True
         injector = self._world.injector
-        self.misaligned = len(chooser.left) + chooser.forced + chooser.lost
+        self.misaligned = len(chooser.left) + chooser.forced
         if injector is not None:
             self.misaligned += len(injector.end())
 

@@ -98,7 +98,7 @@ class Run(Generic[A]):
         """The token that replays this run."""
         world, made = self._world, self.recorded
         run = self._scenario, world.seed, world.conditions
-        return Recording(*run, made.script, made.program, failed=not self.ok).encode()
+        return Recording(*run, made.script, made.program).encode()
 
     @property
     def misaligned(self) -> int:

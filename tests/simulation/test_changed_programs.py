@@ -1,4 +1,4 @@
-"""A token made with one version of a program still finds its failure in the next."""
+"""A token of an earlier version of a program finds the same events, or says that it has not."""
 
 from __future__ import annotations
 
@@ -86,12 +86,36 @@ def token_of(scenario: Any, **conditions: Any) -> str:
     return failure.token
 
 
-@pytest.mark.parametrize("edit", EDITS)
+def token_with(kind: str) -> str:
+    """Find a failure of the unchanged shop that needs a kind of fault, or none."""
+    permitted: dict[str, Any] = {kind: True}
+    faults = Faults(**permitted) if kind else None
+    return token_of(shop(by_tell=bool(kind)), faults=faults)
+
+
+@pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
+def test_guided_replay_counts_what_happened_to_an_actor_that_was_renamed(kind: str) -> None:
+    changed = shop("an actor renamed", by_tell=bool(kind))
+    run = replay(changed, token_with(kind), mode="guided")
+    assert run.error is None
+    assert run.misaligned == 1
+
+
+def test_guided_replay_makes_one_run_after_the_strict_one() -> None:
+    runs: list[Simulation] = []
+
+    def changed(sim: Simulation) -> None:
+        runs.append(sim)
+        shop("a program renamed")(sim)
+
+    replay(changed, token_with(""), mode="guided")
+    assert len(runs) == 2
+
+
+@pytest.mark.parametrize("edit", ["an actor before", "a program beside", "a log"])
 @pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
 def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
-    permitted: dict[str, Any] = {kind: True} if kind else {}
-    faults = Faults(**permitted) if kind else None
-    token = token_of(shop(by_tell=bool(kind)), faults=faults)
+    token = token_with(kind)
     changed = shop(edit, by_tell=bool(kind))
     run = replay(changed, token, mode="guided")
     assert isinstance(run.error, Violation)
@@ -163,30 +187,9 @@ def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     assert run.misaligned == 1
 
 
-def test_the_right_one_of_many_places_is_found() -> None:
-    """Only the last of several rounds is checked, and there are more or fewer than before."""
-
-    def version(rounds: int, *, greets: bool = True) -> Any:
-        def scenario(sim: Simulation) -> None:
-            if greets:
-                sim.run(free_ask(sim.spawn(Account, "greeter"), Get()))
-            journal, account = sim.spawn(Account, "journal"), sim.spawn(Account, "account")
-            for _ in range(rounds):
-                sim.run(free_ask(account, Set(0)))
-                sim.run_all([buys("", account, journal, by_tell=False) for _ in range(2)])
-            if sim.actor(account).value != 2:
-                raise Violation("goal", "both have bought", 0)
-
-        return scenario
-
-    token = token_of(version(4, greets=False))
-    for rounds in (3, 5, 7):
-        run = replay(version(rounds), token, mode="guided")
-        assert isinstance(run.error, Violation), rounds
-        assert run.misaligned == 0
 
 
-def test_a_fault_at_an_effect_is_found_where_effects_have_been_added() -> None:
+def test_strict_replay_knows_that_effects_were_added_before_a_fault() -> None:
     class Clerk(Actor[Any]):
         def __init__(self, account: ActorRef[Any], logs: int) -> None:
             self.account = account
@@ -216,9 +219,6 @@ def test_a_fault_at_an_effect_is_found_where_effects_have_been_added() -> None:
     token = token_of(version(0), faults=Faults(crash="/clerk"))
     assert isinstance(replay(version(0), token).error, Violation)
     assert isinstance(replay(version(2), token).error, NonDeterminism)
-    run = replay(version(2), token, mode="guided")
-    assert isinstance(run.error, Violation)
-    assert run.misaligned == 0
 
 
 def test_a_renamed_scenario_needs_guided_replay() -> None:
