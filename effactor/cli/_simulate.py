@@ -61,8 +61,6 @@ _RESET = click.option(
     help="By how much in all sleeps, packets and messages may be late in one run; inf is allowed.",
 )
 @click.option("--delivery", type=click.Choice(ORDERS), default="fifo", help="Order of messages.")
-@click.option("--lossy", is_flag=True, help="Any message may be lost.")
-@click.option("--duplicating", is_flag=True, help="Any message may be delivered twice.")
 @click.option("--faults", metavar="MODULE:NAME", help="A Faults object with the faults to inject.")
 @_SERVER
 @_RESET

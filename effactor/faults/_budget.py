@@ -44,6 +44,7 @@ class Faults:
 
     Args:
         budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
+            With None, only the kinds that have their own maximum are limited.
         crash: An actor stops without clean-up and does not return.
         restart: An actor loses its memory and its messages, and starts again with the same ref.
         pause: An actor does nothing for some time.
@@ -84,7 +85,7 @@ class Faults:
 
     def __init__(
         self,
-        budget: int = 1,
+        budget: int | None = 1,
         *,
         crash: Permission = False,
         restart: Permission = False,
@@ -131,7 +132,9 @@ class Faults:
             "kill_replica": kill_replica,
             "pause_replica": pause_replica,
         }
-        self.budget: int = count("Faults", "budget", budget, 0)
+        if budget is not None:
+            count("Faults", "budget", budget, 0, hint="; None means no limit")
+        self.budget: int | None = budget
         # For each permitted kind: its maximum number, and its targets. None means no restriction.
         self.most: dict[Kind, int | None] = {}
         self.actors: dict[Kind, frozenset[str] | None] = {}
@@ -159,7 +162,7 @@ class Faults:
             raise ValueError(
                 "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
             )
-        if self.most and not self.budget:
+        if self.most and self.budget == 0:
             raise ValueError(
                 f"Faults: a budget of 0 permits no {next(iter(self.most))}; use budget=1 or more"
             )
@@ -225,7 +228,8 @@ class Faults:
         if self.most:
             recoverable = "" if self.recoverable is None else "recoverable "
             plural = "" if self.budget == 1 else "s"
-            parts.append(f"at most {self.budget} {recoverable}fault{plural}")
+            amount = "any number of" if self.budget is None else f"at most {self.budget}"
+            parts.append(f"{amount} {recoverable}fault{plural}")
         if self.plan:
             plural = "" if len(self.plan) == 1 else "s"
             parts.append(f"{len(self.plan)} planned fault{plural}")

@@ -145,6 +145,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
         from race import Last
 
         LOSS = Faults(drop="/last")
+        COPIES = Faults(None, duplicate=True)
         HARMLESS = Faults(2, pause=True, crash="/nobody")
         BUGGIFY = Faults(buggify=True)
 
@@ -155,7 +156,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
             assert sim.actor(last).seen == ["a"]
         """,
     )
-    for options in (["--lossy"], ["--duplicating"], ["--faults", "network:LOSS"]):
+    for options in (["--faults", "network:LOSS"], ["--faults", "network:COPIES"]):
         result = shell.effactor("simulate", "network:arrives", *options)
         assert result.status == 1, options
         assert "shrunk to 1 fault" in result.out

@@ -479,7 +479,12 @@ CASES: Final[list[Case]] = [
         caching(looks_again=True),
         {"faults": Faults(buggify=True)},
     ),
-    ("lossy", telling(again=False), retrying("k"), {"lossy": True, "max_delay": 5}),
-    ("duplicating", adding(""), adding("k"), {"duplicating": True}),
+    (
+        "unlimited drops",
+        telling(again=False),
+        retrying("k"),
+        {"faults": Faults(None, drop=True), "max_delay": 5},
+    ),
+    ("unlimited duplicates", adding(""), adding("k"), {"faults": Faults(None, duplicate=True)}),
     ("unordered", setting(0, 0), setting(1, 2), {"delivery": "unordered"}),
 ]

@@ -393,13 +393,22 @@ def test_the_report_names_faults_and_early_timers() -> None:
 
 
 @pytest.mark.slow
-def test_lossy_networks_lose_any_number_of_messages() -> None:
-    runs = [simulate(replicas, seed=seed, lossy=True) for seed in range(100)]
+def test_without_a_budget_any_number_of_messages_is_lost() -> None:
+    runs = [simulate(replicas, seed=seed, faults=Faults(None, drop=True)) for seed in range(100)]
     assert max(len(run.faults) for run in runs) > 2
     assert all(replay(replicas, run.token).digest == run.digest for run in runs)
-    verdict = explore(telling(again=True), 50_000, strategy="exhaustive", lossy=True)
+    verdict = explore(
+        telling(again=True), 50_000, strategy="exhaustive", faults=Faults(None, drop=True)
+    )
     assert verdict.failure is not None  # both were lost
     assert len(verdict.failure.faults) == 2
+
+
+def test_without_a_budget_a_kind_keeps_its_own_maximum() -> None:
+    faults = Faults(None, drop=True, pause=1)
+    runs = [simulate(replicas, seed=seed, faults=faults) for seed in range(60)]
+    assert max(run.injected.get("pause", 0) for run in runs) == 1
+    assert max(run.injected.get("drop", 0) for run in runs) > 1
 
 
 def test_a_plan_and_a_budget_go_together() -> None:

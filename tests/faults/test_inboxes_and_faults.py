@@ -97,15 +97,15 @@ def test_a_planned_fault_happens_to_a_message_in_an_inbox(
     ("conditions", "found"),
     [
         ({"faults": Faults(drop=True)}, {"ab", "a", "b"}),
-        ({"lossy": True}, {"ab", "a", "b", ""}),
+        ({"faults": Faults(None, drop=True)}, {"ab", "a", "b", ""}),
         ({"faults": Faults(duplicate=True)}, {"ab", "aba", "abb"}),
-        ({"duplicating": True}, {"ab", "aba", "abb", "abab"}),
+        ({"faults": Faults(None, duplicate=True)}, {"ab", "aba", "abb", "abab"}),
         ({"faults": Faults(reorder=True)}, {"ab", "ba"}),
         ({"faults": Faults(delay=True)}, {"ab"}),
         ({"delivery": "unordered"}, {"ab", "ba"}),
         ({}, {"ab"}),
     ],
-    ids=["drop", "lossy", "duplicate", "duplicating", "reorder", "delay", "unordered", "calm"],
+    ids=["drop", "drops", "duplicate", "duplicates", "reorder", "delay", "unordered", "calm"],
 )
 def test_a_budget_comes_to_all_that_may_happen_in_an_inbox_and_nothing_else(
     mailbox: Any, conditions: dict[str, Any], found: set[str]
@@ -148,7 +148,7 @@ def test_a_full_mailbox_gets_no_copies() -> None:
     def once(sim: Simulation) -> None:
         seen.add(spelling(MemoryMailbox(1, "drop_oldest"), "a")(sim))
 
-    verdict = explore(once, strategy="exhaustive", duplicating=True)
+    verdict = explore(once, strategy="exhaustive", faults=Faults(None, duplicate=True))
     assert verdict.exhausted
     assert verdict.injected == {"duplicate": 0}
     assert seen == {"a"}

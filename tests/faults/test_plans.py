@@ -403,7 +403,6 @@ WRONG: list[tuple[Any, str]] = [
     (lambda: api.Faults(crash=True, drift=2), "drift must be a fraction between 0 and 1"),
     (lambda: api.explore(moving(Teller), faults=3), r"explore: faults must be Faults\(...\)"),
     (lambda: api.simulate(moving(Teller), delivery="lifo"), 'delivery must be "fifo", '),
-    (lambda: api.simulate(moving(Teller), lossy=3), "lossy must be True or False, got 3"),
     (
         lambda: api.explore(moving(Teller), strategy="dpor", faults=api.Faults(crash=True)),
         'strategy "dpor" does not support random faults',

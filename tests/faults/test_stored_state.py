@@ -83,7 +83,7 @@ def test_a_duplicate_changes_nothing() -> None:
         await asyncio.sleep(1)
         assert await cart.ask(0) == 1
 
-    assert explore(scenario, 30, duplicating=True, jitter=0).ok
+    assert explore(scenario, 30, faults=Faults(None, duplicate=True), jitter=0).ok
 
 
 def test_a_restart_by_hand_keeps_the_state() -> None:

@@ -25,15 +25,15 @@ def tells(sim: Simulation) -> None:
         ({}, "order any, max_delay 1 s, no faults"),
         ({"max_delay": 0}, "order any, max_delay 0 s, no faults"),
         ({"delivery": "unordered"}, "order any, max_delay 1 s, delivery unordered, no faults"),
-        ({"lossy": True, "duplicating": True}, "order any, max_delay 1 s, lossy, duplicating"),
+        ({"faults": Faults(None, drop=True)}, "order any, max_delay 1 s, any number of faults"),
         ({"faults": Faults(crash=True)}, "order any, max_delay 1 s, at most 1 fault"),
         (
             {"faults": Faults(2, crash=True, recoverable=eventually_heals, heal=["/account"])},
             "order any, max_delay 1 s, at most 2 recoverable faults, healed in the end",
         ),
         (
-            {"faults": Faults(drop=True, plan=crash("/account", before_event=1)), "lossy": True},
-            "order any, max_delay 1 s, lossy, at most 1 fault, 1 planned fault",
+            {"faults": Faults(drop=True, plan=crash("/account", before_event=1))},
+            "order any, max_delay 1 s, at most 1 fault, 1 planned fault",
         ),
     ],
 )
@@ -97,13 +97,15 @@ def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
 
 def test_no_floor_is_promised_where_faults_may_come_between() -> None:
     assert explore(moving(Sender), 50, strategy="pct").floors
-    assert not explore(moving(Sender), 50, strategy="pct", duplicating=True, max_delay=0).floors
+    assert not explore(
+        moving(Sender), 50, strategy="pct", faults=Faults(None, duplicate=True), max_delay=0
+    ).floors
 
 
 def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
-    failure = explore(telling(again=False), lossy=True, max_delay=0).failure
+    failure = explore(telling(again=False), faults=Faults(None, drop=True), max_delay=0).failure
     assert failure is not None
     assert (
-        "(strategy portfolio, seed 0, max_delay 0 s, lossy); shrunk to 1 fault:"
+        "(strategy portfolio, seed 0, max_delay 0 s, any number of faults); shrunk to 1 fault:"
         in failure.explain()
     )

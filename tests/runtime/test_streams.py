@@ -40,7 +40,7 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.interpreters import Faults, Simulation, dry_run, explore, simulate
 from effactor.programs import free_ask_stream
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -1474,5 +1474,5 @@ def test_a_lost_item_is_a_lost_reply() -> None:
         except AskLost:
             return []
 
-    verdict = explore(scenario, 200, lossy=True)
+    verdict = explore(scenario, 200, faults=Faults(None, drop=True))
     assert verdict.failure is None, verdict.failure

@@ -77,7 +77,7 @@ def test_the_nearest_run_lacks_the_fault_of_a_random_schedule_and_nothing_else()
         sim.settle()
         assert sim.actor(counter).puts == 2
 
-    failure = failure_of(scenario, strategy="random", duplicating=True)
+    failure = failure_of(scenario, strategy="random", faults=Faults(None, duplicate=True))
     assert failure.passing == ("without the duplicate fault at counter",)
 
 

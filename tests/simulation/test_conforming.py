@@ -429,13 +429,13 @@ def test_a_live_world_that_breaks_the_order_is_found(monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("conditions", "arrived"),
     [
-        ({"lossy": True}, [2]),
+        ({"faults": Faults(None, drop=True)}, [2]),
         ({"faults": Faults(drop="/counter")}, [2]),
         ({"faults": Faults(0, plan=drop("/counter", before_event=1))}, [2]),
-        ({"duplicating": True}, [1, 2, 1]),
+        ({"faults": Faults(None, duplicate=True)}, [1, 2, 1]),
         ({"faults": Faults(duplicate=True)}, [1, 2, 1]),
     ],
-    ids=["lossy", "budget", "planned", "duplicating", "twice"],
+    ids=["no budget", "budget", "planned", "twice without a budget", "twice"],
 )
 def test_what_a_live_network_lost_or_doubled_conforms_where_that_may_be(
     conditions: dict[str, Any], arrived: list[int], monkeypatch: pytest.MonkeyPatch

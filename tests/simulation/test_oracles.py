@@ -168,95 +168,20 @@ def test_what_the_scenario_itself_makes_true_in_time_is_in_time() -> None:
     assert isinstance(simulate(lambda sim: scenario(sim, 5.1)).error, Violation)
 
 
-# ------------------------------------------------------------ leads_to
+# ------------------------------------------------------------ sometimes
 
 
-@program
-def pulse(ref: Ref, *values: int) -> Do[None, Any]:
-    for value in values:
-        yield from free_ask(ref, Write(value))
-        yield from free_sleep(1.0)
-
-
-@pytest.mark.parametrize(
-    ("values", "within", "ok"),
-    [
-        ((1, 2, 1, 2), None, True),
-        ((1, 2, 1), None, False),
-        ((0, 0), None, True),
-        ((1, 0, 0, 2), 3.5, True),
-        ((1, 0, 0, 2), 2.5, False),
-        ((1, 2, 1, 0, 0, 2), 2.5, False),
-    ],
-)
-def test_leads_to(values: tuple[int, ...], within: float | None, ok: bool) -> None:
-    def scenario(sim: Simulation) -> None:
-        ref = written(sim)
-        sim.leads_to(
-            lambda: sim.actor(ref).value == 1,
-            lambda: sim.actor(ref).value == 2,
-            within=within,
-            reads=(ref,),
-            name="one, two",
-        )
-        sim.run(pulse(ref, *values))
-
-    for strategy in ("portfolio", "dpor"):
-        assert explore(scenario, 50, max_delay=0, strategy=strategy).ok is ok
-    if not ok:
-        assert "'one, two': the cause was true after step" in str(violation(scenario, max_delay=0))
-
-
-def test_an_effect_after_its_deadline_is_too_late() -> None:
-    def scenario(sim: Simulation) -> None:
-        ref = written(sim)
-        register = sim.actor(ref)
-        sim.leads_to(
-            lambda: register.value == 1, lambda: register.value == 2, within=0.5, name="one, two"
-        )
-        sim.run(pulse(ref, 1, 2))
-
-    error = violation(scenario, max_delay=0)
-    text = f"'one, two': the cause was true after step {error.step}, but the effect was not within "
-    assert str(error) == f"{text}0.5 s"
-
-
-# ------------------------------------------------------------ reachable and unreachable
-
-
-def test_what_is_declared_reachable_must_be_reached_in_some_run() -> None:
+def test_what_is_to_happen_sometimes_must_happen_in_some_run() -> None:
     def scenario(sim: Simulation, values: tuple[int, ...]) -> None:
         ref = written(sim)
-        reached = sim.reachable("the second write came first")
         sim.run_all([free_ask(ref, Write(value)) for value in values])
-        if sim.actor(ref).value == 1:
-            reached()
+        sim.sometimes(sim.actor(ref).value == 1, "the second write came first")
 
     verdict = explore(lambda sim: scenario(sim, (1, 2)), 100)
     assert verdict.ok
     assert 0 < verdict.hits["the second write came first"] < 100
     error = violation(lambda sim: scenario(sim, (2, 2)))
     assert (error.kind, error.name) == ("sometimes", "the second write came first")
-
-
-def test_what_is_unreachable_fails_the_run_though_a_handler_swallows_it() -> None:
-    class Swallowing(Register):
-        def __init__(self, sim: Simulation) -> None:
-            super().__init__()
-            self.sim = sim
-
-        @handler
-        def write(self, message: Write) -> None:
-            try:
-                self.sim.unreachable("a write")
-            except AssertionError:
-                pass
-
-    def scenario(sim: Simulation) -> None:
-        ref: Ref = sim.spawn(lambda: Swallowing(sim), "register")
-        sim.run(free_tell(ref, Write(1)))
-
-    assert "'a write' must never be reached" in str(violation(scenario))
 
 
 # ------------------------------------------------------------ what is left
@@ -313,15 +238,11 @@ def test_no_failures_finds_what_nobody_was_told_of() -> None:
 
 WRONG: list[tuple[Any, str]] = [
     (lambda sim: sim.eventually(3), "sim.eventually: predicate must be a function"),
-    (lambda sim: sim.leads_to(3, bool), "sim.leads_to: cause must be a function"),
-    (lambda sim: sim.leads_to(bool, 3), "sim.leads_to: effect must be a function"),
     (lambda sim: sim.eventually(bool, within=-1), "within must be a finite number"),
     (lambda sim: sim.always(lambda: True, reads=("/a",)), "reads must be refs of actors"),
     (lambda sim: sim.no_leaks(besides=("/a",)), "besides must be refs of actors"),
     (lambda sim: sim.sometimes(True, 3), "sim.sometimes: name must be a string, such as"),
     (lambda sim: sim.sometimes("late", True), "'the retry came first', got True"),
-    (lambda sim: sim.reachable(3), "sim.reachable: name must be a string, such as"),
-    (lambda sim: sim.unreachable(""), "sim.unreachable: name must be a string, such as"),
     (lambda sim: sim.crash("x"), "sim.crash: ref must be an ActorRef, got 'x'; write ActorRef.at("),
     (lambda sim: sim.restart(Register), "sim.restart: ref must be an ActorRef, got"),
     (lambda sim: sim.pause("x"), "sim.pause: ref must be an ActorRef, got 'x'"),

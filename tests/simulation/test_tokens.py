@@ -268,13 +268,11 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
 
 @pytest.mark.parametrize("max_delay", [math.inf, 0])
 def test_a_run_is_its_token(max_delay: float) -> None:
-    kinds = ("crash", "restart", "pause", "drop", "delay", "reorder")
+    kinds = ("crash", "restart", "pause", "drop", "duplicate", "delay", "reorder")
     permitted: dict[str, Any] = dict.fromkeys(kinds, True)
     for seed in range(40):
         scenario = counter()
-        run = simulate(
-            scenario, seed, max_delay=max_delay, faults=Faults(3, **permitted), duplicating=True
-        )
+        run = simulate(scenario, seed, max_delay=max_delay, faults=Faults(5, **permitted))
         again = replay(scenario, run.token)
         assert again.digest == run.digest
         assert again.token == run.token

@@ -415,9 +415,8 @@ def test_some(sim, k):
     sim.sometimes(k == WANTED, "wanted")
 
 def scenario(sim):
-    reached = sim.reachable("both were counted")
     sim.sometimes(lose(sim) == 1, "an update was lost")
-    if WANTED == 4: reached()
+    sim.sometimes(WANTED == 4, "both were counted")
 
 @settings(max_examples=5, deadline=None, database=None)
 @given(world=worlds())
@@ -508,7 +507,7 @@ def test_is_told(sim):
             "*contains the fault drop, which the test does not allow any more",
         ),
         (
-            "delivery='unordered', lossy=True",
+            "delivery='unordered', faults=Faults(None, drop=True)",
             "*was recorded with delivery='unordered', but the test now*",
         ),
     ):

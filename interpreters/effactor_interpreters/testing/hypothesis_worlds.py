@@ -274,8 +274,6 @@ def worlds(
     strategy: str = "portfolio",
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     order: TaskOrder = "any",
     max_delay: Duration = MAX_DELAY,
     max_steps: int = MAX_STEPS,
@@ -294,8 +292,6 @@ def worlds(
             `"portfolio"` uses one of these for each run.
         faults: The faults to inject.
         delivery: The order of messages, see `explore`.
-        lossy: Whether any message may be lost.
-        duplicating: Whether any message may be delivered twice.
         order: The order of ready tasks and callbacks: `"any"`, or exactly that of `"asyncio"`.
         max_delay: By how many seconds in all sleeps, packets, messages and replies may be late,
             see `explore`.
@@ -316,7 +312,7 @@ def worlds(
             "explore cannot be combined with Hypothesis"
         )
     max_delay = to_seconds(max_delay)
-    given = Conditions(delivery, lossy, duplicating, faults, JITTER, order, max_delay)
+    given = Conditions(delivery, faults, JITTER, order, max_delay)
     conditions = given.checked("worlds")
 
     @st.composite

@@ -358,10 +358,7 @@ def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
             continue
         if had > asked if name in {"max_delay", "jitter"} else had != asked:
             return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
-    given = {
-        name: settings[name] for name in ("faults", "lossy", "duplicating") if name in settings
-    }
-    conditions = replace(CALM, **given).checked("explore")
+    conditions = replace(CALM, faults=settings.get("faults")).checked("explore")
     for fault in recording.script.faults:
         if fault.kind != "heal" and fault.kind not in conditions.kinds:
             return f"contains the fault {fault.kind}, which the test does not allow any more"

@@ -315,8 +315,6 @@ def conform(
     seed: int = 0,
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     max_steps: int = MAX_STEPS,
     attempts: int = ATTEMPTS,
 ) -> Run[Any]:
@@ -330,8 +328,6 @@ def conform(
         faults: The faults that may have happened in the live system, see `explore`. By default
             there are none, and a live system that lost a message does not conform.
         delivery: See `explore`.
-        lossy: Whether any message may be lost.
-        duplicating: Whether any message may be delivered twice.
         max_steps: Number of steps after which an attempt ends.
         attempts: Largest number of runs, at least 1.
 
@@ -354,9 +350,7 @@ def conform(
     check_seed("conform", seed)
     check_count("conform", "attempts", attempts)
     check_count("conform", "max_steps", max_steps)
-    conditions = Conditions(delivery, lossy, duplicating, faults, max_delay=math.inf).checked(
-        "conform"
-    )
+    conditions = Conditions(delivery, faults, max_delay=math.inf).checked("conform")
     trials = Trials(scenario, seed, max_steps, conditions)
     prefix: dict[int, int] = {}
     guesses: list[_Guess] = []

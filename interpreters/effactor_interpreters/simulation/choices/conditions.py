@@ -38,9 +38,7 @@ class Conditions:
 
     Attributes:
         delivery: In which order messages arrive.
-        lossy: Whether any message may be lost.
-        duplicating: Whether any message may come twice.
-        faults: What else is planned and permitted.
+        faults: What is planned and permitted.
         jitter: By what part of its time a sleep of asyncio may take longer than another.
         order: In which order ready tasks and callbacks run.
         max_delay: By how many seconds in all sleeps, packets, messages and replies may be late.
@@ -48,8 +46,6 @@ class Conditions:
     """
 
     delivery: Order = "fifo"
-    lossy: bool = False
-    duplicating: bool = False
     faults: Faults | None = None
     jitter: float = JITTER
     order: TaskOrder = "any"
@@ -59,7 +55,7 @@ class Conditions:
     @property
     def is_calm(self) -> bool:
         """Whether no fault is planned or permitted."""
-        return self.faults is None and not (self.lossy or self.duplicating)
+        return self.faults is None
 
     @property
     def may_fail(self) -> bool:
@@ -74,14 +70,8 @@ class Conditions:
     @property
     def chosen(self) -> tuple[Kind, ...]:
         """The kinds of faults that are chosen as events are, in the order of `KINDS`."""
-        kinds = {*self.free, *(() if self.faults is None else self.faults.most)}
+        kinds = () if self.faults is None else self.faults.most
         return tuple(kind for kind in KINDS if kind in kinds)
-
-    @property
-    def free(self) -> list[Kind]:
-        """The kinds of faults that need no budget."""
-        wanted: dict[Kind, bool] = {"drop": self.lossy, "duplicate": self.duplicating}
-        return [kind for kind in wanted if wanted[kind]]
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
@@ -99,8 +89,6 @@ class Conditions:
         said = [f"order {self.order}", f"max_delay {self.max_delay:g} s".replace("inf s", "inf")]
         said += [] if self.jitter == JITTER else [f"jitter {self.jitter:g}"]
         said += [] if self.delivery == "fifo" else [f"delivery {self.delivery}"]
-        said += ["lossy"] if self.lossy else []
-        said += ["duplicating"] if self.duplicating else []
         said += self.servers.in_words()
         if self.faults is not None:
             said.append(self.faults.in_words())
@@ -132,15 +120,12 @@ class Conditions:
         expected = "Faults(...), as in Faults(crash=True)"
         check_type(where, "faults", self.faults, Faults | None, expected)
         check_choice(where, "delivery", self.delivery, ORDERS)
-        hint = "; for a bounded number of faults write faults=Faults(...)"
-        check_type(where, "lossy", self.lossy, bool, "True or False", hint)
-        check_type(where, "duplicating", self.duplicating, bool, "True or False", hint)
         return replace(self, jitter=round(self.jitter, 3))
 
     def without_choice(self) -> Conditions:
         """Leave only what happens in any case, for runs that repeat the rest."""
         faults = None if self.faults is None else self.faults.without_choice()
-        return replace(self, lossy=False, duplicating=False, faults=faults)
+        return replace(self, faults=faults)
 
 
 def plural(count: int, noun: str) -> str:

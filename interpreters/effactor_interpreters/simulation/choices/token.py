@@ -51,7 +51,7 @@ seconds."""
 
 _FAULTS: Final = 1_000
 """The most that a token may have, except for messages that are lost or come twice between steps,
-as in lossy runs: a run takes the square of the number of the others."""
+which a run without a budget has many of: a run takes the square of the number of the others."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,8 +162,8 @@ def decode(token: str, scenario: str | None) -> Recording:
     if written is None:
         reason = f"it does not belong to the scenario {scenario!r}"
         raise BadToken(token, f'{reason}; if the scenario was renamed, replay with mode="guided"')
-    lossy = {("drop", "step"), ("duplicate", "step")}
-    if sum((each.kind, each.place) not in lossy for each in written.script.faults) > _FAULTS:
+    cheap = {("drop", "step"), ("duplicate", "step")}
+    if sum((each.kind, each.place) not in cheap for each in written.script.faults) > _FAULTS:
         reason = f"it has more than {_FAULTS:,} faults, so the replay would take too long"
         raise BadToken(token, reason)
     return written

@@ -338,8 +338,6 @@ def explore(
     max_delay: Duration = MAX_DELAY,
     *,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     jitter: float = JITTER,
     max_steps: int = MAX_STEPS,
     budget: Duration | None = None,
@@ -376,8 +374,6 @@ def explore(
             if the work and *max_delay* together reach it: raise it to test timeouts and leases.
         delivery: The order of messages. `"fifo"` keeps the order between one sender and one
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
-        lossy: Whether any message may be lost, in addition to *faults*.
-        duplicating: Whether any message may be delivered twice, in addition to *faults*.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.
@@ -410,7 +406,7 @@ def explore(
     check_count("explore", "max_steps", max_steps)
     max_delay = to_seconds(max_delay)
     real = real_servers("explore", servers, reset)
-    given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay, real)
+    given = Conditions(delivery, faults, jitter, order, max_delay, real)
     conditions = given.checked("explore")
     check_reduction("explore", strategy, conditions)
     trials = Trials(scenario, seed, max_steps, conditions, audit)

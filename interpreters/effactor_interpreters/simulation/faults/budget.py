@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class FaultBudget:
-    """Applies the limits of `Faults`. The kinds of `lossy` and `duplicating` have no limit.
+    """Applies the limits of `Faults`.
 
     Attributes:
         permitted: The kinds that may be chosen at all.
@@ -35,22 +35,17 @@ class FaultBudget:
         self.is_closed: bool = False
         self._world = world
         self._faults = conditions.faults
-        self._unlimited = conditions.free
-        self._left = 0 if conditions.faults is None else conditions.faults.budget
+        self._left: int | None = 0 if conditions.faults is None else conditions.faults.budget
         self._spent: dict[Kind, int] = {}
 
     @property
     def is_used_up(self) -> bool:
         """Whether no fault of any kind may be chosen."""
-        return self.is_closed or not self.permitted or (self._left <= 0 and not self._unlimited)
+        return self.is_closed or not self.permitted or self._left == 0
 
     def may(self, kind: Kind) -> bool:
         """Tell whether one more fault of a kind may be chosen."""
-        if kind not in self.permitted or self.is_closed:
-            return False
-        if kind in self._unlimited:
-            return True
-        if self._left <= 0:
+        if kind not in self.permitted or self.is_used_up:
             return False
         most = None if self._faults is None else self._faults.most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
@@ -58,13 +53,15 @@ class FaultBudget:
     def hits(self, kind: Kind, target: str) -> bool:
         """Tell whether faults of a kind may have this target."""
         faults = self._faults
-        return kind in self._unlimited or (faults is not None and faults.permits(kind, target))
+        return faults is not None and faults.permits(kind, target)
 
     def spend(self, kind: Recorded) -> None:
         """Count a fault that was chosen."""
-        if kind != "heal" and kind not in self._unlimited:
+        if kind == "heal":
+            return
+        if self._left is not None:
             self._left -= 1
-            self._spent[kind] = self._spent.get(kind, 0) + 1
+        self._spent[kind] = self._spent.get(kind, 0) + 1
 
     def is_recoverable(self, fault: RecordedFault) -> bool:
         """Ask the user's `recoverable` whether the system can be expected to survive a fault."""

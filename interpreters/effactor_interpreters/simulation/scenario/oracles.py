@@ -1,9 +1,8 @@
 """The test oracles of a scenario: `sim.always`, `sim.eventually`, `sim.goal` and others.
 
-`always`, `eventually`, `leads_to` and `goal` are the usual properties of safety and
-liveness (Manna, Pnueli, 1992); liveness is judged when everything has settled, or at a
-virtual time. `sometimes`, `reachable` and `unreachable` are about the tests themselves:
-a suite fails if it never reaches what it is meant to test.
+`always`, `eventually` and `goal` are the usual properties of safety and liveness (Manna, Pnueli,
+1992); liveness is judged when everything has settled, or at a virtual time. `sometimes` is about
+the tests themselves: a suite fails if it never reaches what it is meant to test.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class Oracles:
     """The checks of a simulated run: a part of `Simulation`.
 
     Attributes:
-        hits: How often each `sometimes` was true and each `reachable` was reached, by name.
+        hits: How often each `sometimes` was true, by name.
     """
 
     _world: SimulatedWorld
@@ -122,60 +121,6 @@ class Oracles:
 
         self._watch("sim.eventually", label, reads, check)
         self._finally.append(at_the_end)
-
-    def leads_to(
-        self,
-        cause: Callable[[], Any],
-        effect: Callable[[], Any],
-        *,
-        within: Duration | None = None,
-        reads: Iterable[ActorRef[Any]] = (),
-        name: str | None = None,
-    ) -> None:
-        """Check that whenever *cause* is true, *effect* is true then or later.
-
-        Args:
-            cause: The first condition, a function without arguments.
-            effect: The second condition, a function without arguments.
-            within: Time limit in seconds of virtual time; None for the end of the run.
-            reads: See `always`; the actors of both functions.
-            name: The name of the check in reports.
-        """
-        a_predicate("sim.leads_to", "cause", cause)
-        a_predicate("sim.leads_to", "effect", effect)
-        label = name or f"{name_of(cause)} leads to {name_of(effect)}"
-        limit = seconds("sim.leads_to", "within", within)
-        since: tuple[int, int] | None = None  # step and time of a cause without effect
-
-        def at_the_end() -> None:
-            if since is not None:
-                raise Violation("leads_to", label, since[0], within=limit)
-
-        def check() -> None:
-            nonlocal since
-            if since is not None and self._is_over(limit, since[1]):
-                at_the_end()  # an effect that comes now comes too late
-            if effect():
-                since = None
-            elif since is None and cause():
-                since = self._world.steps, self._world.nanoseconds
-
-        self._watch("sim.leads_to", label, reads, check)
-        self._finally.append(at_the_end)
-
-    def unreachable(self, name: str) -> None:
-        """Fail the run, because it has reached code that must never run.
-
-        Args:
-            name: The name of the place in reports.
-
-        Raises:
-            Violation: Always. The run also fails if a handler catches this error.
-        """
-        a_name("sim.unreachable", name)
-        violation = Violation("unreachable", name, self._world.steps)
-        self._world.broken = self._world.broken or violation
-        raise violation
 
     # ------------------------------------------------------------ at the end
 
@@ -260,23 +205,6 @@ class Oracles:
         a_name("sim.sometimes", name)
         self.hits[name] = self.hits.get(name, 0) + bool(condition)
 
-    def reachable(self, name: str) -> Callable[[], None]:
-        """Declare code that at least one run must reach; otherwise `explore` fails.
-
-        Args:
-            name: The name of the place in reports.
-
-        Returns:
-            A function to call at this place.
-        """
-        a_name("sim.reachable", name)
-        self.hits.setdefault(name, 0)
-
-        def reached() -> None:
-            self.hits[name] += 1
-
-        return reached
-
     # ------------------------------------------------------------ judging
 
     def _demand(self, kind: str, name: str, holds: Callable[[], Any]) -> None:
@@ -298,7 +226,7 @@ class Oracles:
         self._look_at(self._watched[-1], None)
 
     def _look(self) -> None:
-        """Check the properties of each step, and whether a handler has swallowed a violation."""
+        """Check the properties of each step, and whether a handler has failed by a deadlock."""
         for found in self._watched:
             self._look_at(found, self._world.footprints)
         if self._world.broken is not None:

@@ -309,8 +309,6 @@ def simulate(
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -325,8 +323,6 @@ def simulate(
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -341,8 +337,6 @@ def simulate(
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -356,8 +350,6 @@ def simulate(
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
     delivery: Order = "fifo",
-    lossy: bool = False,
-    duplicating: bool = False,
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -377,8 +369,6 @@ def simulate(
         faults: The faults to inject.
         delivery: The order of messages. `"fifo"` keeps the order between one sender and one
             receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
-        lossy: Whether any message may be lost, in addition to *faults*.
-        duplicating: Whether any message may be delivered twice, in addition to *faults*.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.
@@ -398,7 +388,7 @@ def simulate(
     check_count("simulate", "max_steps", max_steps)
     max_delay = to_seconds(max_delay)
     real = real_servers("simulate", servers, reset)
-    given = Conditions(delivery, lossy, duplicating, faults, jitter, order, max_delay, real)
+    given = Conditions(delivery, faults, jitter, order, max_delay, real)
     conditions = given.checked("simulate")
     with guarded():
         chooser = sampled(UniformRandom(f"{seed}:schedule"), conditions, str(seed))
