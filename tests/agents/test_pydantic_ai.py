@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from endpoints import Endpoint
     from pydantic_ai import Agent
 
-# Only `make test-all` installs pydantic-ai, so each test imports it.
+# `make test` does not install pydantic-ai, so each test imports it.
 pytestmark = pytest.mark.slow
 
 

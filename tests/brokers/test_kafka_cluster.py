@@ -1,4 +1,4 @@
-"""Apps on three nodes of Kafka with TLS, SASL and ACLs. See also `make chaos-kafka`."""
+"""Apps on three nodes of Kafka with TLS, SASL and ACLs."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The documentation and the page of a failure in Chromium: wide and narrow, light and dark.
 
-The first test builds the documentation, and fails if there is a warning. `make test-all` installs
-what they need.
+The gate looks at one page of each kind, and the campaign at all of them in each width and color.
 """
 
 from __future__ import annotations
@@ -84,7 +83,9 @@ def site() -> Iterator[str]:
     """The address of the documentation."""
     make = shutil.which("make")
     assert make is not None
-    built = subprocess.run([make, "docs"], cwd=ROOT, capture_output=True, text=True, check=False)
+    # It builds only what has changed: in the gate, `make check` has built all pages.
+    command = [make, "docs", "FRESH="]
+    built = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert built.returncode == 0, built.stdout + built.stderr
     handler = partial(QuietHandler, directory=ROOT / "docs/_build/html")
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:

@@ -1,4 +1,4 @@
-"""Three real replicas work under faults, and all results are exact. See `make chaos-postgres`."""
+"""Three real replicas work under faults, and all results are exact."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP
 
 import pytest
-from effort import scaled
+from effort import seeds
 from pgbouncer_node import behind_pgbouncer
 from postgres_node import PASSWORD, USER, PostgresNode, new_postgres
 from real_replicas import (
@@ -120,7 +120,7 @@ def check_tables(server: PostgresNode, url: str) -> None:
 
 
 @pytest.mark.parametrize("route", ["direct", "behind PgBouncer"])
-@pytest.mark.parametrize("seed", range(scaled(1)))
+@pytest.mark.parametrize("seed", seeds(1))
 async def test_faults_cause_no_wrong_result_no_double_charge_and_no_lost_permit(
     launcher: Launcher,
     postgres_server: PostgresNode,

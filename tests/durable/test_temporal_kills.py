@@ -1,4 +1,4 @@
-"""Real workers are killed under children, limits and reminders. See `make chaos-temporal`."""
+"""Real workers are killed under children, limits and reminders."""
 
 from __future__ import annotations
 
