@@ -118,6 +118,18 @@ def test_the_module_random_draws_what_a_seed_in_words_gives() -> None:
     assert drawn == (same.random(), same.getrandbits(64))
 
 
+def test_a_run_does_not_get_the_spare_normal_number_of_what_came_before() -> None:
+    def draw(_sim: Simulation) -> float:
+        return random.gauss(0, 1)
+
+    def draw_after_a_draw_outside(seed_outside: int) -> float | None:
+        random.seed(seed_outside)
+        random.gauss(0, 1)  # which computes two numbers, and keeps one for the next call
+        return simulate(draw, seed=1).value
+
+    assert draw_after_a_draw_outside(1) == draw_after_a_draw_outside(2)
+
+
 def test_sleeping_moves_every_clock_and_takes_no_time() -> None:
     def sleeps() -> tuple[float, datetime]:
         time.sleep(1800)

@@ -1,0 +1,95 @@
+"""What a replica and its drivers do with one run: its commits, its memory and its task."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+import pytest
+from lives import DAY, as_main, engine_of, process, simulated
+
+from effactor import Do, free_call, free_run, free_signal, gather, program, pure, race
+from effactor.errors import RunStuck, StoreFailed
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from postgres_node import PostgresNode
+
+
+@program
+def child() -> Do[None]:
+    yield from pure(None)
+
+
+async def test_the_usual_step_does_not_change_the_row_of_its_run(
+    postgres_server: PostgresNode,
+) -> None:
+    async def last_writer_of_row() -> str:
+        read = partial(execute, "SELECT xmin::text FROM effactor_runs")
+        [[transaction_id]] = await engine_of(durable).database.read(read)
+        return str(transaction_id)
+
+    main = as_main(gather([free_call(last_writer_of_row)] * 2, concurrency=1))
+    async with process(main, path=postgres_server.new_schema(), lease=600) as durable:
+        first, second = await durable.run(main(), id="r")
+    assert second == first
+
+
+async def test_a_child_whose_row_cannot_be_stored_is_not_created(
+    postgres_server: PostgresNode,
+) -> None:
+    main = as_main(free_run(child()))
+    async with process(main, child, path=postgres_server.new_schema(), lease=600) as durable:
+        refuse_rows = "ALTER TABLE effactor_children ADD CONSTRAINT no_rows CHECK (false)"
+        await engine_of(durable).database.write(partial(execute, refuse_rows))
+        with pytest.raises(StoreFailed, match="no_rows"):
+            await durable.run(main(), id="r")
+        assert [status.id for status in await durable.runs()] == ["r"]
+
+
+@simulated
+async def test_a_run_is_not_evicted_while_a_canceled_step_cleans_up() -> None:
+    async def lose_slowly() -> None:
+        try:
+            await asyncio.sleep(DAY)
+        finally:
+            await asyncio.sleep(100)
+
+    main = as_main(race(free_call(lose_slowly), free_call(asyncio.sleep, 1)).then(free_signal("a")))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(50)
+        await durable.signal("r", "other")
+        await asyncio.sleep(1)
+        assert await engine_of(durable).inbox("r") == []  # the run has taken the signal
+
+
+@simulated
+async def test_a_run_whose_task_is_canceled_by_other_code_is_resumed() -> None:
+    main = as_main(free_call(asyncio.sleep, 10))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        replica = engine_of(durable).replica
+        assert replica is not None
+        replica._runs["r"].task.cancel()  # pyright: ignore[reportPrivateUsage]
+        await asyncio.sleep(60)
+        assert (await durable.status("r")).state == "succeeded"
+
+
+@simulated
+async def test_the_last_replica_to_refuse_a_run_logs_an_error(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    caplog.clear()
+    old = as_main(free_signal("go"))
+    new = as_main(free_signal("stop"))
+    async with process(old) as durable:
+        await durable.start(old(), id="r")
+        await asyncio.sleep(2)
+    async with process(new) as durable:
+        with pytest.raises(RunStuck) as stuck:
+            await durable.result("r")
+    errors = [record.getMessage() for record in caplog.records if record.levelname == "ERROR"]
+    assert errors == [str(stuck.value)]

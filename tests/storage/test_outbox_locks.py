@@ -1,0 +1,101 @@
+"""The transactions of persistent actors and of their outbox on real Postgres, when they meet."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+from overlaps import Tables, new_tables
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import (
+    ChannelLease,
+    ChannelProgress,
+    HeldChannel,
+    NewEntry,
+    OutboxEntry,
+)
+from effactor_interpreters.storage.store import (
+    ActorCommit,
+    Store,
+    StoredActor,
+    StoredName,
+    StoredReply,
+)
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from postgres_node import PostgresNode
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+NOW = 100.0
+NEEDS = "card"
+LEASE = ChannelLease("ada", expires=NOW)
+
+
+@pytest.fixture
+async def tables(postgres_server: PostgresNode) -> AsyncIterator[Tables]:
+    async with new_tables(postgres_server.new_schema()) as made:
+        yield made
+
+
+def entry(entry_id: str) -> NewEntry:
+    return NewEntry("receiver", NEEDS, entry_id, "null")
+
+
+def add(entry_id: str, version: int) -> Transaction[list[HeldChannel]]:
+    return outbox.add("sender", version, [entry(entry_id)], LEASE, NOW)
+
+
+def advance_past_entries(channel: HeldChannel) -> Transaction[list[OutboxEntry]]:
+    return outbox.advance(channel, ChannelProgress(delivered=channel.entries), limit=10)
+
+
+def claim(holder: str) -> Transaction[list[HeldChannel]]:
+    return outbox.claim(ChannelLease(holder, NOW + 10), NEEDS, NOW, [holder], limit=10)
+
+
+async def test_a_holder_finds_an_entry_that_is_added_while_it_empties_its_channel(
+    tables: Tables,
+) -> None:
+    [channel] = await tables.write(add("first", version=1))
+    found = await tables.write_during(add("second", version=2), advance_past_entries(channel))
+    assert [each.id for each in found] == ["second"]
+
+
+async def test_an_entry_that_is_added_while_its_channel_is_deleted_opens_a_new_one(
+    tables: Tables,
+) -> None:
+    [old] = await tables.write(add("first", version=1))
+    opened = await tables.write_during(advance_past_entries(old), add("second", version=2))
+    assert len(opened) == 1
+    assert await tables.value("SELECT count(*) FROM effactor_channels") == 1
+
+
+async def test_an_entry_that_is_added_while_the_last_one_is_discarded_keeps_its_channel(
+    tables: Tables,
+) -> None:
+    await tables.write(add("first", version=1))
+    await tables.write_during(add("second", version=2), outbox.discard(["first"]))
+    assert await tables.value("SELECT count(*) FROM effactor_channels") == 1
+
+
+async def test_of_two_claims_at_once_only_the_first_gets_the_channel(tables: Tables) -> None:
+    await tables.write(add("first", version=1))
+    assert await tables.write_during(claim("bob"), claim("eve")) == []
+    assert await tables.value("SELECT holder FROM effactor_channels") == "bob"
+
+
+async def test_no_reply_is_stored_if_what_its_handler_has_sent_cannot_be(tables: Tables) -> None:
+    await tables.write(execute("ALTER TABLE effactor_outbox ADD CONSTRAINT no_rows CHECK (false)"))
+    store = Store(tables.database)
+    name = StoredName("card", "ada", "card/ada")
+    unsaved = StoredActor(version=0, state=None, replies={})
+    reply = StoredReply("deposit", NOW, "Deposit 00", "5")
+    with pytest.raises(StoreFailed, match="no_rows"):
+        await store.save(name, unsaved, ActorCommit("5", [reply], [entry("receipt")], LEASE))
+    assert await store.load(name, [reply.id]) == unsaved

@@ -1,0 +1,148 @@
+"""The connections to Postgres: lost answers, a silent server, sessions and hints."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, cast
+
+import pytest
+from faulty_network import FaultyNetwork
+from lives import simulated, until
+from overlaps import Tables, new_tables
+
+from effactor.errors import StoreFailed
+from effactor_interpreters.storage import postgres
+from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.postgres_hints import NotifyHints
+from effactor_interpreters.storage.transactions import execute, lock
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from postgres_node import PostgresNode
+
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.postgres_pool import ConnectionPool
+
+SESSION = "SELECT pg_backend_pid()"
+
+
+@pytest.fixture
+def network(postgres_server: PostgresNode) -> FaultyNetwork:
+    return FaultyNetwork(postgres_server.new_schema())
+
+
+@pytest.fixture
+async def tables(network: FaultyNetwork) -> AsyncIterator[Tables]:
+    """They are behind the network, and their pool has one connection."""
+    async with network.open() as url, new_tables(url) as made:
+        yield made
+
+
+# ---------------------------------------------------------------- lost answers
+
+
+@pytest.mark.parametrize("is_one_statement", [False, True], ids=["transaction", "one statement"])
+async def test_a_write_whose_answer_is_lost_is_not_repeated_unless_its_caller_allows_that(
+    tables: Tables, network: FaultyNetwork, is_one_statement: bool
+) -> None:
+    insert = partial(execute, "INSERT INTO effactor_rests (limit_name) VALUES ('door')")
+    network.hold_answer("INSERT 0 1" if is_one_statement else "COMMIT\0").lose()
+    with pytest.raises(CommitUnknown):
+        await tables.database.write(insert, is_one_statement=is_one_statement)
+    assert await tables.value("SELECT count(*) FROM effactor_rests") == 1
+
+
+# ---------------------------------------------------------------- a silent server
+
+
+@pytest.mark.parametrize("request_text", ["BEGIN", "SELECT 7", "COMMIT"])
+async def test_each_request_of_a_transaction_has_a_timeout(
+    tables: Tables, network: FaultyNetwork, monkeypatch: pytest.MonkeyPatch, request_text: str
+) -> None:
+    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 0.2)
+    network.hold_answer(f"{request_text}\0")
+    with pytest.raises(StoreFailed, match="no answer"):
+        await tables.write(execute("SELECT 7"))
+
+
+async def test_closing_does_not_wait_until_a_silent_server_has_taken_the_last_hint(
+    tables: Tables, network: FaultyNetwork, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 600)
+    network.split()
+    tables.database.hints.send("news")
+    async with asyncio.timeout(5):
+        await tables.database.close()
+
+
+async def test_a_canceled_statement_does_not_wait_for_a_silent_server(
+    tables: Tables, network: FaultyNetwork
+) -> None:
+    answer = network.hold_answer("SELECT 7")
+    reading = asyncio.create_task(tables.value("SELECT 7"))
+    await answer.is_held.wait()
+    reading.cancel()
+    await asyncio.wait([reading], timeout=5)
+    assert reading.cancelled()
+
+
+# ---------------------------------------------------------------- sessions
+
+
+async def test_a_connection_on_which_a_statement_has_failed_is_not_used_again(
+    tables: Tables,
+) -> None:
+    session = await tables.value(SESSION)
+    with pytest.raises(StoreFailed, match="division by zero"):
+        await tables.value("SELECT 1 / 0")
+    assert await tables.value(SESSION) != session
+
+
+async def test_a_transaction_leaves_no_setting_and_no_lock_in_its_session(tables: Tables) -> None:
+    settings = "SELECT count(*) FROM pg_settings WHERE source = 'session'"
+    locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()"
+    session = await tables.value(SESSION)
+    await tables.write(lock("door"))
+    assert await tables.value(SESSION) == session
+    assert await tables.value(settings) == 0
+    assert await tables.value(locks) == 0
+
+
+# ---------------------------------------------------------------- hints
+
+
+async def test_a_hint_reaches_the_listeners_of_another_connection(tables: Tables) -> None:
+    is_heard = asyncio.Event()
+
+    def send_again() -> bool:
+        """The listener connects in the background, and misses the hints before that."""
+        tables.database.hints.send("news")
+        return is_heard.is_set()
+
+    async with new_tables(tables.url) as other:
+        other.database.hints.listen("news", is_heard.set)
+        await until(send_again)
+
+
+class CountingServer:
+    """What `NotifyHints` uses of a `Database`."""
+
+    def __init__(self) -> None:
+        self.statements = 0
+
+    async def write(self, _make: object, **_options: bool) -> None:
+        self.statements += 1
+
+
+@simulated
+async def test_hints_in_quick_succession_share_a_notify() -> None:
+    server = CountingServer()
+    no_pool = cast("ConnectionPool", None)  # only listeners use it
+    hints = NotifyHints(cast("Database", server), no_pool)
+    for _ in range(5):
+        hints.send("news")
+        await asyncio.sleep(0.001)
+    await hints.close()
+    assert server.statements == 2  # the first hint at once, and the others after the pause

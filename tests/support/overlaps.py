@@ -1,0 +1,78 @@
+"""Force two transactions on Postgres to overlap: one is held open just before its commit."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from lives import until
+
+from effactor._arguments import imported
+from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+A = TypeVar("A")
+
+asyncpg = imported("these tests", "asyncpg", "asyncpg", "postgres")
+
+_BLOCKED_BY_THIS_SESSION = """
+    SELECT 1 FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid))
+"""
+
+
+class Tables(NamedTuple):
+    """The tables of effactor on Postgres. No replica uses them, so only the test changes them."""
+
+    url: str
+    database: PostgresDatabase
+
+    async def write(self, transaction: Transaction[A]) -> A:
+        """Commit a transaction."""
+        return await self.database.write(lambda: transaction)
+
+    async def value(self, query: str) -> object:
+        """Return the only value that a query finds."""
+        [[value]] = await self.database.read(partial(execute, query))
+        return value
+
+    async def overlap(self, first: Transaction[object], second: Callable[[], Awaitable[A]]) -> A:
+        """Run *second* before the commit of *first*, until it has ended or waits for that commit.
+
+        Returns:
+            The result of *second*.
+        """
+        connection = await asyncpg.connect(self.url)
+        try:
+            async with connection.transaction():
+                await self.database.write_within(connection, first)
+                running = asyncio.ensure_future(second())
+
+                async def has_ended_or_waits() -> bool:
+                    return running.done() or bool(await connection.fetch(_BLOCKED_BY_THIS_SESSION))
+
+                await until(has_ended_or_waits)
+        finally:
+            await connection.close()
+        return await running
+
+    async def write_during(self, first: Transaction[object], second: Transaction[A]) -> A:
+        """Do what `overlap` does, for two transactions."""
+        return await self.overlap(first, partial(self.write, second))
+
+
+@asynccontextmanager
+async def new_tables(url: str) -> AsyncGenerator[Tables]:
+    """Create the tables, and keep a pool of connections to them."""
+    database = PostgresDatabase("test", url)
+    try:
+        await database.start()
+        yield Tables(url, database)
+    finally:
+        await database.close()
