@@ -7,10 +7,14 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
-from lives import DAY, as_main, engine_of, process, simulated
+from lives import DAY, as_main, engine_of, outsider, process, simulated
 
 from effactor import Do, free_call, free_run, free_signal, gather, program, pure, race
 from effactor.errors import RunStuck, StoreFailed
+from effactor_interpreters.durable.sql import inbox
+from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.probation import SUSPECT_CRASHES
+from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -63,6 +67,47 @@ async def test_a_run_is_not_evicted_while_a_canceled_step_cleans_up() -> None:
         await durable.signal("r", "other")
         await asyncio.sleep(1)
         assert await engine_of(durable).inbox("r") == []  # the run has taken the signal
+
+
+@simulated
+async def test_a_run_is_not_evicted_before_it_has_stored_a_signal_that_it_has_read(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def no_time(_replica: Replica, _history: int) -> float:
+        return 0
+
+    async def send_unnoticed() -> None:
+        """The owner learns of the signal only from the answer to its next commit."""
+        engine = engine_of(durable)
+        signal = NewItem("r", "signal", "first", "null")
+        await engine.database.write(partial(inbox.send, signal, engine.now()))
+
+    monkeypatch.setattr(Replica, "idle_seconds", no_time)
+    main = as_main(free_call(send_unnoticed).then(free_signal("first")).then(free_signal("second")))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        assert (await durable.status("r")).waits == ("signal 'second'",)
+
+
+@simulated
+async def test_many_suspects_with_equal_strikes_all_resume_within_seconds() -> None:
+    runs = 12
+    begun: list[None] = []
+
+    async def work() -> None:
+        begun.append(None)
+        await asyncio.sleep(DAY)
+
+    main = as_main(free_call(work))
+    async with outsider(main) as web:
+        for number in range(runs):
+            await web.start(main(), id=str(number))
+        suspect_all = partial(execute, "UPDATE effactor_runs SET crashes = $1", SUSPECT_CRASHES)
+        await engine_of(web).database.write(suspect_all)
+    async with process(main):
+        await asyncio.sleep(5)
+        assert len(begun) == runs
 
 
 @simulated

@@ -99,7 +99,7 @@ async def test_a_transaction_returns_only_after_its_commit_and_the_loop_runs_mea
 
     def slow_commit(connection: FileConnection) -> None:
         loop.call_soon_threadsafe(has_begun.set)
-        may_end.wait(5)
+        assert may_end.wait(5), "the commit has blocked the event loop"
         sqlite3.Connection.commit(connection)
 
     monkeypatch.setattr(FileConnection, "commit", slow_commit)

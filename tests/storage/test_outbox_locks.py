@@ -35,6 +35,9 @@ if TYPE_CHECKING:
 NOW = 100.0
 NEEDS = "card"
 LEASE = ChannelLease("ada", expires=NOW)
+CARD = StoredName("card", "ada", "card/ada")
+UNSAVED = StoredActor(version=0, state=None, replies={})
+REPLY = StoredReply("deposit", NOW, "Deposit 00", "5")
 
 
 @pytest.fixture
@@ -90,12 +93,28 @@ async def test_of_two_claims_at_once_only_the_first_gets_the_channel(tables: Tab
     assert await tables.value("SELECT holder FROM effactor_channels") == "bob"
 
 
+async def test_a_new_holder_begins_with_the_first_entry_that_is_left(tables: Tables) -> None:
+    await tables.write(add("first", version=1))
+    await tables.write(add("second", version=2))
+    [channel] = await tables.write(claim("bob"))
+    found = await tables.write(outbox.advance(channel, ChannelProgress(), limit=10))
+    assert [each.id for each in found] == ["first", "second"]
+
+
+async def test_a_repeated_save_of_an_unchanged_state_loses_against_the_first(
+    tables: Tables,
+) -> None:
+    store = Store(tables.database)
+    await store.save(CARD, UNSAVED, ActorCommit("5", [REPLY]))
+    loaded = await store.load(CARD, [])
+    unchanged = ActorCommit("5", [REPLY._replace(id="balance")])
+    assert await store.save(CARD, loaded, unchanged) is not None
+    assert await store.save(CARD, loaded, unchanged) is None
+
+
 async def test_no_reply_is_stored_if_what_its_handler_has_sent_cannot_be(tables: Tables) -> None:
     await tables.write(execute("ALTER TABLE effactor_outbox ADD CONSTRAINT no_rows CHECK (false)"))
     store = Store(tables.database)
-    name = StoredName("card", "ada", "card/ada")
-    unsaved = StoredActor(version=0, state=None, replies={})
-    reply = StoredReply("deposit", NOW, "Deposit 00", "5")
     with pytest.raises(StoreFailed, match="no_rows"):
-        await store.save(name, unsaved, ActorCommit("5", [reply], [entry("receipt")], LEASE))
-    assert await store.load(name, [reply.id]) == unsaved
+        await store.save(CARD, UNSAVED, ActorCommit("5", [REPLY], [entry("receipt")], LEASE))
+    assert await store.load(CARD, [REPLY.id]) == UNSAVED
