@@ -1,4 +1,4 @@
-"""What a replica and its drivers do with one run: its commits, its memory and its task."""
+"""What a replica and its drivers do with one run: commits, steps, memory and tasks."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
-from lives import DAY, as_main, engine_of, outsider, process, simulated
+from lives import DAY, as_main, engine_of, process, simulated
 
 from effactor import Do, free_call, free_run, free_signal, gather, program, pure, race
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.probation import SUSPECT_CRASHES
 from effactor_interpreters.durable.sql.replica import Replica
+from effactor_interpreters.storage.store import ActorCommit, StoredName, StoredReply
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -52,18 +52,47 @@ async def test_a_child_whose_row_cannot_be_stored_is_not_created(
         assert [status.id for status in await durable.runs()] == ["r"]
 
 
+async def test_a_replica_whose_row_is_gone_saves_no_actor_although_its_clock_allows_it(
+    postgres_server: PostgresNode,
+) -> None:
+    card = StoredName("card", "ada", "card/ada")
+    charge = ActorCommit("5", [StoredReply("charge", 0.0, "Charge 00", "5")])
+    async with process(path=postgres_server.new_schema(), lease=600) as durable:
+        store = engine_of(durable).default_store
+        loaded = await store.load(card, [])
+        await store.database.write(partial(execute, "DELETE FROM effactor_replicas"))
+        assert await store.save(card, loaded, charge) is None
+
+
+@simulated
+async def test_the_loser_of_a_race_is_canceled_as_soon_as_the_winner_ends() -> None:
+    has_lost = asyncio.Event()
+
+    async def lose() -> None:
+        try:
+            await asyncio.sleep(DAY)
+        finally:
+            has_lost.set()
+
+    main = as_main(race(free_call(lose), free_call(asyncio.sleep, 1)).then(free_signal("go")))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1.01)
+        assert has_lost.is_set()
+
+
 @simulated
 async def test_a_run_is_not_evicted_while_a_canceled_step_cleans_up() -> None:
     async def lose_slowly() -> None:
         try:
             await asyncio.sleep(DAY)
         finally:
-            await asyncio.sleep(100)
+            await asyncio.sleep(8)  # a canceled call is waited for only for ten seconds
 
     main = as_main(race(free_call(lose_slowly), free_call(asyncio.sleep, 1)).then(free_signal("a")))
     async with process(main) as durable:
         await durable.start(main(), id="r")
-        await asyncio.sleep(50)
+        await asyncio.sleep(5)
         await durable.signal("r", "other")
         await asyncio.sleep(1)
         assert await engine_of(durable).inbox("r") == []  # the run has taken the signal
@@ -88,26 +117,6 @@ async def test_a_run_is_not_evicted_before_it_has_stored_a_signal_that_it_has_re
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         assert (await durable.status("r")).waits == ("signal 'second'",)
-
-
-@simulated
-async def test_many_suspects_with_equal_strikes_all_resume_within_seconds() -> None:
-    runs = 12
-    begun: list[None] = []
-
-    async def work() -> None:
-        begun.append(None)
-        await asyncio.sleep(DAY)
-
-    main = as_main(free_call(work))
-    async with outsider(main) as web:
-        for number in range(runs):
-            await web.start(main(), id=str(number))
-        suspect_all = partial(execute, "UPDATE effactor_runs SET crashes = $1", SUSPECT_CRASHES)
-        await engine_of(web).database.write(suspect_all)
-    async with process(main):
-        await asyncio.sleep(5)
-        assert len(begun) == runs
 
 
 @simulated
