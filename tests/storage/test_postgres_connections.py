@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 from faulty_network import FaultyNetwork
-from lives import simulated, until
+from lives import simulated
 from overlaps import Tables, new_tables
+from waiting import until
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage import postgres

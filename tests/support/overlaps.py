@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from lives import until
+from waiting import until
 
 from effactor._arguments import imported
 from effactor_interpreters.storage.postgres import PostgresDatabase
