@@ -205,6 +205,10 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
     from rich.console import Console
 
     console = Console(stderr=True)
+    if not console.is_terminal:
+        # Not `Progress(disable=True)`: older releases of rich print an empty line when that ends.
+        yield lambda _done: None
+        return
     bar = bars.Progress(
         bars.SpinnerColumn(),
         bars.TextColumn("{task.description}", markup=False),
@@ -213,7 +217,6 @@ def progress(label: str, total: int | None) -> Generator[Callable[[int], None]]:
         bars.TaskProgressColumn(show_speed=True),  # the speed, if there is no total
         bars.TimeElapsedColumn(),
         console=console,
-        disable=not console.is_terminal,
         transient=True,
         # What the user's code prints must stay on stdout when that is a pipe.
         redirect_stdout=sys.stdout.isatty(),
