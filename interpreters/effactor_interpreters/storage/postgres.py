@@ -33,7 +33,7 @@ from effactor_interpreters.storage.database import (
     schema_statements,
 )
 from effactor_interpreters.storage.postgres_hints import NotifyHints
-from effactor_interpreters.storage.postgres_pool import ConnectionPool
+from effactor_interpreters.storage.postgres_pool import ConnectionPool, without_reset
 from effactor_interpreters.storage.transactions import execute, for_postgres, lock
 
 if TYPE_CHECKING:
@@ -176,6 +176,7 @@ class PostgresDatabase:
         create_pool = partial(
             asyncpg.create_pool,
             settings.url,
+            connection_class=without_reset(asyncpg.Connection),
             statement_cache_size=cache_size,
             max_cached_statement_lifetime=_PLAN_LIFETIME,
         )
@@ -383,10 +384,16 @@ async def _run(
 
 async def _fetch(connection: AsyncpgConnection, statement: Statement, mark: str) -> Sequence[Row]:
     sql = mark + for_postgres(statement.sql)
-    if statement.more_values:
-        all_values = [statement.values, *statement.more_values]
+    if not statement.more_values:
+        return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
+    all_values = [statement.values, *statement.more_values]
+    if hasattr(connection, "fetchmany"):
         return await connection.fetchmany(sql, all_values, timeout=STATEMENT_TIMEOUT)
-    return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
+    # asyncpg 0.29 needs a round trip for each.
+    rows: list[Row] = []
+    for values in all_values:
+        rows += await connection.fetch(sql, *values, timeout=STATEMENT_TIMEOUT)
+    return rows
 
 
 def _has_table(table: str = "effactor_format") -> Transaction[bool]:

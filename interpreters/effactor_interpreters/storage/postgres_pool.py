@@ -44,7 +44,7 @@ class AsyncpgConnection(Protocol):
     async def fetchmany(
         self, query: str, arguments: Sequence[Sequence[object]], /, *, timeout: float
     ) -> Sequence[Row]:
-        """Run one statement for each of the arguments, and return all rows."""
+        """Run one statement for each of the arguments, and return all rows; from 0.30 on."""
         ...
 
     def transaction(self) -> AbstractAsyncContextManager[object]:
@@ -72,8 +72,15 @@ class _AsyncpgPool(Protocol):
     def terminate(self) -> None: ...
 
 
-async def _keep_session(_connection: object) -> None:
-    """Take the place of asyncpg's reset, which would be one more statement for each step."""
+def without_reset(connection_class: type) -> type:
+    """Subclass asyncpg's connection, whose reset would be one more statement for each step."""
+
+    def no_query(_connection: object) -> str:
+        return ""
+
+    # In asyncpg 0.29 the method is private, and a pool has no option `reset`.
+    methods = {"get_reset_query": no_query, "_get_reset_query": no_query}
+    return type("ConnectionWithoutReset", (connection_class,), methods)
 
 
 @final
@@ -144,9 +151,7 @@ class ConnectionPool:
         if self._pool is None or self._loop is not loop:
             self._terminate()
             # Without connections to make, this does not wait. So no other task makes a second pool.
-            pool: _AsyncpgPool = await self._create_pool(
-                min_size=0, max_size=self._size, reset=_keep_session
-            )
+            pool: _AsyncpgPool = await self._create_pool(min_size=0, max_size=self._size)
             self._pool = pool
             self._loop = loop
             self._line = _BorrowerLine(self._size)
