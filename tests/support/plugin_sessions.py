@@ -6,6 +6,7 @@ The root conftest.py loads it.
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -45,10 +46,15 @@ def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Sessi
 
     def run(body: str, *arguments: str, name: str = "test_it") -> pytest.RunResult:
         pytester.makepyfile(**{name: LOST_UPDATE + body})
+        # pytest 8 takes a file for unchanged if it has the same size, and is of the same second.
+        shutil.rmtree(pytester.path / "__pycache__", ignore_errors=True)
         if not any("asyncio" in argument for argument in arguments):
             arguments = (*arguments, *STRICT)
         # A session with jobs needs a process of its own: multiprocessing cannot be imported twice.
-        if "jobs" in body or any("jobs" in argument for argument in arguments):
+        has_jobs = "jobs" in body or any("jobs" in argument for argument in arguments)
+        # So does one with workers: they get the `sys.path` with which xdist was first imported.
+        has_workers = any(argument.startswith("-n") for argument in arguments)
+        if has_jobs or has_workers:
             return pytester.runpytest_subprocess(*plugin_options(), *arguments)
         return pytester.runpytest(*plugin_options(), *arguments)
 

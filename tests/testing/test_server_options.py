@@ -31,7 +31,10 @@ URL = os.environ["COUNTER_URL"]
 async def empty():
     async with redis.asyncio.from_url(URL) as client: await client.delete("n")
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
+# The option got its name in pytest-asyncio 0.24.
+ONE_LOOP = {"scope" if pytest_asyncio.__version__.startswith("0.23") else "loop_scope": "module"}
+
+@pytest_asyncio.fixture(**{"scope": "module", **ONE_LOOP})
 async def client():
     async with redis.asyncio.from_url(URL) as client:
         await client.set("n", "left over")
@@ -39,7 +42,7 @@ async def client():
 
 async def add(client): await client.set("n", int(await client.get("n") or 0) + 1)
 
-@pytest.mark.asyncio(loop_scope="module")
+@pytest.mark.asyncio(**ONE_LOOP)
 async def test_adds(client):
     await add(client)
     assert await client.get("n") == b"1"

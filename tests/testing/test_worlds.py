@@ -38,6 +38,8 @@ QUICK = settings(
     phases=[Phase.explicit, Phase.reuse, Phase.generate, Phase.shrink],
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
 )
+# What a seed draws first differs between releases of Hypothesis.
+UNTIL_FOUND = settings(QUICK, max_examples=200)
 
 
 @program
@@ -70,7 +72,7 @@ def a_test(*, schedules: int = 10, strategy: str = "portfolio") -> Any:
 
 
 def test_data_and_schedule_are_shrunk_to_the_least_that_fails() -> None:
-    error, said = notes_of(QUICK(seed(1)(a_test())))
+    error, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
     assert str(error).startswith("[1, 1] lose some")
     assert "times=[1, 1]" in said
     assert "shrunk: 1 deviation from the default order" in said
@@ -106,7 +108,7 @@ def test_hypothesis_draws_the_order_of_each_strategy(strategy: str) -> None:
 
 
 def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
-    _, said = notes_of(QUICK(seed(1)(a_test())))
+    _, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
     (token,) = re.findall(r"World\('(.*?)'\)", said)
     runs: list[int] = []
 
@@ -150,7 +152,7 @@ def test_the_database_brings_a_failure_back_at_once() -> None:
 
 
 def test_a_failure_is_reproduced_from_its_blob() -> None:
-    _, said = notes_of(settings(QUICK, print_blob=True)(seed(1)(a_test())))
+    _, said = notes_of(settings(UNTIL_FOUND, print_blob=True)(seed(1)(a_test())))
     (call,) = [line for line in said.splitlines() if "@reproduce_failure" in line]
     decorate = eval(  # noqa: S307 - what Hypothesis tells users to paste
         call[call.index("reproduce_failure(") : call.rindex(")") + 1],

@@ -49,10 +49,11 @@ def made_anew(item: Internals) -> list[str]:
     """List the fixtures of a test that are made for each schedule."""
     known = item._fixtureinfo.name2fixturedefs
     find = item.session._fixturemanager.getfixturedefs  # finds no parameters of the test itself
+    node = item if pytest.version_tuple >= (8, 1) else item.nodeid
     return [
         name
         for name in item.fixturenames
-        if name not in known or (known[name][-1].scope == "function" and find(name, item))
+        if name not in known or (known[name][-1].scope == "function" and find(name, node))
     ]
 
 
@@ -174,7 +175,8 @@ def _is_async(function: object) -> bool:
 def renew(item: Internals) -> None:
     """Forget the fixtures that a test had, and the instance of its class."""
     if item.cls is not None:
-        item._instance = item._getinstance()
+        if hasattr(item, "_getinstance"):  # before pytest 8.2, only `_obj` holds the instance
+            item._instance = item._getinstance()
         item._obj = None
     item._initrequest()
 
@@ -192,7 +194,10 @@ def fixtures(item: Internals, sim: Simulation) -> Generator[None]:
     failed: BaseException | None = None
     try:
         _empty_tmp_path(item)
-        pytest.Function.setup(item)
+        if isinstance(item, TestCaseFunction):
+            TestCaseFunction.setup(item)  # before pytest 8.2, this makes the instance
+        else:
+            pytest.Function.setup(item)
         yield
     except BaseException as error:
         failed = error
