@@ -60,6 +60,9 @@ def _forget_user(record: Foreign) -> None:
 def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
     """Make an empty pool, whose first connection asks the server for its version once more."""
     pool = used.recreate()
+    if pool._dialect.is_async:
+        # Early releases of 2.0 forget this, and the first connections then block the loop's thread.
+        pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
     listeners = getattr(pool.dispatch.connect, "listeners", [])
     for index, listener in enumerate(list(listeners)):
         if getattr(listener, "__qualname__", "").startswith("only_once."):
