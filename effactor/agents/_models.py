@@ -170,9 +170,10 @@ class LangChainModel:
 
         given = convert_to_messages([(each.role, each.content) for each in messages])
         async for part in self.runnable.astream(given):
+            text = part
             if isinstance(part, BaseMessage):
                 self._check_whole(part)
-            text = part.text if isinstance(part, BaseMessage) else part
+                text = _text_of(part)
             if not isinstance(text, str):
                 raise TypeError(
                     "LangChainModel: the runnable must return messages or strings, got "
@@ -189,3 +190,8 @@ class LangChainModel:
         for each in said:
             if each.lower() in INCOMPLETE:
                 raise ModelFailed(self.name, *INCOMPLETE[each.lower()])
+
+
+def _text_of(message: BaseMessage) -> str:
+    text: Any = message.text  # a method before langchain-core 1
+    return text if isinstance(text, str) else str(text())
