@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from asyncio import CancelledError
 from collections.abc import AsyncIterable, AsyncIterator, Generator, Sequence
 from contextlib import contextmanager
@@ -16,7 +15,6 @@ from effactor._quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.agents._events import CURRENT
 from effactor.agents._models import INCOMPLETE
-from effactor.agents._pydantic_versions import check_version
 from effactor.errors import ModelFailed
 from effactor.programs._scopes import current_scope
 
@@ -63,14 +61,11 @@ class PydanticAgent(AgentActor[In, Out]):
             kwargs: Arguments for `AgentActor`.
 
         Raises:
-            ImportError: If pydantic-ai has a version that is not known to work.
             TypeError: If `streams` is not a bool or None.
         """
         super().__init_subclass__(**kwargs)
         if not hasattr(cls.streams, "__get__"):
             check_type(cls.__qualname__, "streams", cls.streams, bool | None, "True, False or None")
-        if sys.modules.get("pydantic_ai") is not None:
-            check_version()
 
     def __init__(
         self, agent: pydantic_agent.AbstractAgent[Any, Out] | None = None, *, deps: Any = None
@@ -83,11 +78,10 @@ class PydanticAgent(AgentActor[In, Out]):
 
         Raises:
             TypeError: If there is no agent of pydantic-ai.
-            ImportError: If pydantic-ai is missing, or has a version that is not known to work.
+            ImportError: If pydantic-ai is missing.
         """
         name = type(self).__name__
         kind = imported(name, "pydantic_ai.agent", "pydantic-ai", "pydantic-ai").AbstractAgent
-        check_version()
         chosen: Any = agent or getattr(self, "agent", None)
         hint = f"; set it in the class, or create the agent with partial({name}, agent)"
         check_type(name, "agent", chosen, kind, "an Agent of pydantic-ai", hint)
@@ -138,17 +132,16 @@ class PydanticAgent(AgentActor[In, Out]):
             ModelFailed: If the last response was cut off by a limit of tokens or a content filter.
             CancelledError: If the run was cancelled in pydantic-ai, such as by `ctx.cancel()`.
             ValueError: In a durable run, if concurrent runs differ only in their options.
+            ImportError: In a durable run, if the installed pydantic-ai lacks what that needs.
             Exception: Any exception of pydantic-ai or of a tool.
         """
-        from pydantic_ai import RunCancelled
-
         given: dict[str, Any] = {"deps": self.deps, "infer_name": False, **options}
         capabilities = [*(given.get("capabilities") or ()), *self._capabilities()]
         options = {**given, "capabilities": capabilities}
         try:
             with _scope_of_run(prompt, given):
                 result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
-        except RunCancelled as error:
+        except _recent_exceptions("RunCancelled") as error:
             if isinstance(error, TimeoutError):
                 raise
             raise CancelledError(str(error)) from error
@@ -160,13 +153,17 @@ class PydanticAgent(AgentActor[In, Out]):
     def _capabilities(self) -> list[object]:
         from pydantic_ai.capabilities import ProcessEventStream
 
-        from effactor.agents._pydantic_durability import CheckpointDurability, ToolCallKeys
+        from effactor.agents._pydantic_keys import ToolCallKeys
+        from effactor.agents._pydantic_names import check_durable_names
 
         has_subscriber = CURRENT.get() is not None
         streams = has_subscriber if self.streams is None else self.streams
         capabilities: list[object] = [ToolCallKeys(self.emit_progress if has_subscriber else None)]
         scope = current_scope.get()
         if scope is not None and scope.is_stored:
+            check_durable_names()
+            from effactor.agents._pydantic_durability import CheckpointDurability
+
             handler = self._consume if streams else None
             capabilities.append(CheckpointDurability(name="agent", event_stream_handler=handler))
         elif streams:
@@ -211,6 +208,13 @@ def _scope_of_run(prompt: object, options: dict[str, object]) -> Generator[None]
         yield
 
 
+def _recent_exceptions(*names: str) -> tuple[type[Exception], ...]:
+    """Return those of these exceptions that the installed release of pydantic-ai has."""
+    from pydantic_ai import exceptions
+
+    return tuple(getattr(exceptions, name) for name in names if hasattr(exceptions, name))
+
+
 def _is_permanent(error: BaseException) -> bool:
     from pydantic_ai import exceptions
 
@@ -218,9 +222,8 @@ def _is_permanent(error: BaseException) -> bool:
         return all(map(_is_permanent, error.exceptions))
     permanent = (
         exceptions.UsageLimitExceeded,
-        exceptions.ModelQuotaExceededError,
-        exceptions.ModelRequestRejectedError,
         exceptions.UserError,
+        *_recent_exceptions("ModelQuotaExceededError", "ModelRequestRejectedError"),
     )
     if isinstance(error, permanent):
         return True

@@ -1,4 +1,4 @@
-"""Capabilities of pydantic-ai that make each call of a model or a tool a checkpoint with a key.
+"""A capability of pydantic-ai that makes each call of a model or a tool a checkpoint.
 
 pydantic-ai splits a run into *operations* for durable engines, and encodes their results as JSON.
 Here each operation is a checkpoint. Their names are a file format, and a part of each key.
@@ -11,101 +11,33 @@ Here each operation is a checkpoint. Their names are a file format, and a part o
 * A response that was cut off is stored only when another call begins. So `retries` and `restart`
   ask again, perhaps with more tokens, and do not fail at the same response for good.
 
-Only `_AnyModelOrToolset` uses private methods of pydantic-ai. They may change in any release, so
-`PydanticAgent` calls `check_version` when a subclass is defined, and when an agent is created.
+This module uses recent names of pydantic-ai, and `_AnyModelOrToolset` private ones, which may change
+in any release. `_pydantic_names.py` lists them all, and checks them before this is imported.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable
 from copy import copy
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from pydantic_ai import durable_exec
-from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from typing_extensions import override
 
 from effactor.agents._models import INCOMPLETE
 from effactor.programs._checkpoints import checkpoint
-from effactor.programs._scopes import current_scope
 
 if TYPE_CHECKING:
-    from pydantic_ai import AbstractToolset, AgentRunResult, RunContext, ToolCallPart
+    from pydantic_ai import AbstractToolset, AgentRunResult, RunContext
     from pydantic_ai.agent import AbstractAgent
-    from pydantic_ai.capabilities import (
-        WrapOutputProcessHandler,
-        WrapRunHandler,
-        WrapToolExecuteHandler,
-    )
+    from pydantic_ai.capabilities import WrapRunHandler
     from pydantic_ai.models import Model
-    from pydantic_ai.output import OutputContext
-    from pydantic_ai.tools import ToolDefinition
 
 _NO_CONFIG: Final = durable_exec.RoleBasedOperationConfig[None](
     model=None, event=None, capability=None, tool=None
 )
-
-
-@final
-@dataclass
-class ToolCallKeys(AbstractCapability[Any]):
-    """Gives each call of a tool or output function a key of its own, also if it is not stored.
-
-    Attributes:
-        report: Gets the name and the arguments of a tool before its call; None if nobody listens.
-    """
-
-    report: Callable[[object], Awaitable[None]] | None
-
-    @override
-    def get_ordering(self) -> CapabilityOrdering:
-        # So the checkpoints in the hooks of other capabilities belong to the call, too.
-        return CapabilityOrdering(position="outermost")
-
-    @override
-    async def wrap_tool_execute(
-        self,
-        ctx: RunContext[Any],
-        *,
-        call: ToolCallPart,
-        tool_def: ToolDefinition,
-        args: dict[str, Any],
-        handler: WrapToolExecuteHandler,
-    ) -> Any:
-        sent = call.args_as_dict()
-        async with _own_key(call.tool_name, sent):
-            if self.report is not None:
-                await checkpoint("progress", self.report, {"tool": call.tool_name, "args": sent})
-            return await handler(args)
-
-    @override
-    async def wrap_output_process(
-        self,
-        ctx: RunContext[Any],
-        *,
-        output_context: OutputContext,
-        output: Any,
-        handler: WrapOutputProcessHandler,
-    ) -> Any:
-        if not output_context.has_function:
-            return await handler(output)
-        async with _own_key("output"):
-            return await handler(output)
-
-
-@asynccontextmanager
-async def _own_key(*identity: object) -> AsyncGenerator[None]:
-    """Enclose a call that may have an effect, although it may be no checkpoint."""
-    outer = current_scope.get()
-    if outer is None:
-        yield
-        return
-    with outer.inner(*identity).entered():
-        await outer.work.store_caught_errors()  # such as the response that asks for this call
-        yield
 
 
 class _ResponseCutOff(Exception):

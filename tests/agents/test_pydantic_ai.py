@@ -14,15 +14,16 @@ from effort import scaled
 from endpoints import END, event, served
 from typing_extensions import override
 
-from effactor import HandlerFailed
+from effactor import ActorSystem, Do, HandlerFailed, program
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent
 from effactor.errors import ModelFailed
 from effactor.flow import QuorumResult, agent, check
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Durable, explore, simulate
 from effactor.moa import moa_layer, moa_tree
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable
+    from pathlib import Path
 
     from endpoints import Endpoint
     from pydantic_ai import Agent
@@ -236,11 +237,37 @@ def test_what_is_no_agent_is_refused_at_once(monkeypatch: pytest.MonkeyPatch) ->
         PydanticAgent()
 
 
+async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    from pydantic_ai import __version__, durable_exec
+
+    if hasattr(durable_exec, "BaseDurabilityCapability"):  # the oldest releases lack all of it
+        monkeypatch.delattr(durable_exec.BaseDurabilityCapability, "_bind_models")
+
+    class Greeter(PydanticAgent[str, str]):
+        agent = saying("Hi")
+
+    assert (await events_of(Greeter))[-1] == ("task_completed", "Hi")
+
+    @program
+    def greet() -> Do[str, Exception]:
+        return (yield from agent(Greeter).to_program("Hello"))
+
+    async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
+        with pytest.raises(ImportError, match="a durable run needs") as raised:
+            await durable.run(greet(), id="r")
+    assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
+    assert raised.match("pip install 'pydantic-ai-slim")
+
+
 # ---------------------------------------------------------------- over HTTP
 
 
 @asynccontextmanager
-async def client_of(endpoint: Endpoint) -> AsyncGenerator[Callable[[], AgentActor[str, str]]]:
+async def client_of(
+    endpoint: Endpoint, *, is_strict: bool = False
+) -> AsyncGenerator[Callable[[], AgentActor[str, str]]]:
     from openai import AsyncOpenAI
     from pydantic_ai import Agent
     from pydantic_ai.models.openai import OpenAIChatModel
@@ -249,8 +276,10 @@ async def client_of(endpoint: Endpoint) -> AsyncGenerator[Callable[[], AgentActo
 
     async with AsyncOpenAI(base_url=endpoint.url, api_key="sk-SECRET", max_retries=0) as client:
         provider = OpenAIProvider(openai_client=client)
-        strict = OpenAIModelProfile(openai_chat_streaming_requires_finish_reason=True)
-        theirs = Agent(OpenAIChatModel("small", provider=provider, profile=strict))
+        profile = None
+        if is_strict:
+            profile = OpenAIModelProfile(openai_chat_streaming_requires_finish_reason=True)
+        theirs = Agent(OpenAIChatModel("small", provider=provider, profile=profile))
         yield lambda: PydanticAgent(theirs)
 
 
@@ -298,7 +327,6 @@ async def test_an_error_of_the_provider_is_the_failure_of_the_task(status: str) 
         (event(None, finish_reason="length"), "limit of tokens"),
         (event(None, finish_reason="content_filter"), "content.filter"),
         ('data: {"error": {"message": "overloaded"}}\n\n', "overloaded"),
-        ("", "finish"),
     ],
 )
 async def test_a_response_that_is_cut_off_is_a_failure(end: str, words: str) -> None:
@@ -306,4 +334,12 @@ async def test_a_response_that_is_cut_off_is_a_failure(end: str, words: str) -> 
 
     async with served(event("Hi"), end) as endpoint, client_of(endpoint) as made:
         with pytest.raises((ModelFailed, AgentRunError), match=words):
+            await events_of(made)
+
+
+async def test_a_stream_that_ends_early_is_a_failure_with_a_strict_profile() -> None:
+    from pydantic_ai import AgentRunError
+
+    async with served(event("Hi"), "") as endpoint, client_of(endpoint, is_strict=True) as made:
+        with pytest.raises((ModelFailed, AgentRunError), match="finish"):
             await events_of(made)

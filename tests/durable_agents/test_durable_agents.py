@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from uuid import UUID, uuid4
 
-import pydantic_ai
 import pytest
 from endpoints import served
 from lives import DAY, as_main, process, until
@@ -674,7 +673,7 @@ async def test_the_example_of_the_guide_takes_a_compatible_endpoint(
     del sys.modules["clerk"]
 
 
-def test_wrong_uses_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wrong_uses_are_refused_at_once() -> None:
     theirs: Any = Agent(TWO)
     with pytest.raises(TypeError, match=r"agent: .* got an agent of pydantic-ai; .*PydanticAgent"):
         agent(theirs)
@@ -683,8 +682,3 @@ def test_wrong_uses_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None
         agent(their_model)
     with pytest.raises(TypeError, match="streams must be True, False or None, got 'yes'"):
         type("Wrong", (PydanticAgent,), {"streams": "yes"})
-    monkeypatch.setattr(pydantic_ai, "__version__", "2.99.0")
-    with pytest.raises(ImportError, match=r"pydantic-ai 2\.82 to 2\.84, but 2\.99\.0 is installed"):
-        type("TooNew", (PydanticAgent,), {})
-    with pytest.raises(ImportError, match=r"2\.99\.0 is installed"):
-        Payer()

@@ -1,0 +1,53 @@
+"""The recent and the private names of pydantic-ai that only durable agents need."""
+
+from __future__ import annotations
+
+import pkgutil
+from typing import Final
+
+import pydantic_ai
+
+DURABLE_NAMES: Final = (
+    "BaseDurabilityCapability._bind_models",
+    "BaseDurabilityCapability._bind_to_agent",
+    "BaseDurabilityCapability._build_function_toolset",
+    "BaseDurabilityCapability._find_model_id",
+    "BaseDurabilityCapability._wrap_leaf_toolset",
+    "BaseDurabilityCapability.get_durable_operation_backend",
+    "BaseDurabilityCapability.register_model",
+    "CallableOperationBackend",
+    "DurabilityEngineSpec",
+    "DurableOperationId",
+    "EventStreamHandlerId",
+    "JSON_CODEC",
+    "JournalOperationNamer",
+    "ModelCancelSuspendedResponseId",
+    "ModelCompactMessagesId",
+    "ModelCountTokensId",
+    "ModelRequestId",
+    "RoleBasedOperationConfig",
+    "ToolsetCallToolId",
+    "ToolsetGetInstructionsId",
+    "ToolsetGetToolsId",
+    "ToolsetValidateToolArgumentsId",
+    "record_durable_unit",
+    "replay_scope",
+)
+"""What `_pydantic_durability.py` uses or overrides of `pydantic_ai.durable_exec`."""
+
+
+def check_durable_names() -> None:
+    """Refuse a pydantic-ai that lacks one. Without this, a renamed method is silently not called.
+
+    Raises:
+        ImportError: If a name is missing.
+    """
+    for name in DURABLE_NAMES:
+        try:
+            pkgutil.resolve_name(f"pydantic_ai.durable_exec:{name}")
+        except (ImportError, AttributeError):
+            raise ImportError(
+                f"PydanticAgent: a durable run needs pydantic_ai.durable_exec.{name}, which "
+                f"pydantic-ai {pydantic_ai.__version__} does not have; install a release that is "
+                "known to work: pip install 'pydantic-ai-slim>=2.82,<2.85'"
+            ) from None
