@@ -11,8 +11,8 @@ Here each operation is a checkpoint. Their names are a file format, and a part o
 * A response that was cut off is stored only when another call begins. So `retries` and `restart`
   ask again, perhaps with more tokens, and do not fail at the same response for good.
 
-This module uses recent names of pydantic-ai, and `_AnyModelOrToolset` private ones, which may change
-in any release. `_pydantic_names.py` lists them all, and checks them before this is imported.
+This module uses recent names of pydantic-ai, and `_AnyModelOrToolset` private ones, which may
+change in any release. `_pydantic_names.py` lists them, and checks them before this is imported.
 """
 
 from __future__ import annotations
