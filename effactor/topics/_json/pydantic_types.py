@@ -11,8 +11,8 @@ from typing_extensions import override
 
 from effactor.topics._json.records import JsonField, WithFields
 from effactor.topics._json.shape import (
+    MISFIT_ERRORS,
     Data,
-    Mismatch,
     OwnShape,
     Shape,
     WithContent,
@@ -59,7 +59,7 @@ class PydanticModel(WithFields):
         written: dict[str, Data] = {}
         for field in self.own_fields:
             # A validator may have changed the type of the value. Then pydantic writes the field.
-            with suppress(ValueError, TypeError, Mismatch):
+            with suppress(*MISFIT_ERRORS):
                 written[field.key] = field.shape.write(getattr(value, field.name))
         if written and self.cls.__pydantic_root_model__:
             return written["root"]
@@ -104,7 +104,7 @@ def _read_field(field: JsonField, data: Data) -> dict[JsonField, object]:
     """Return a field with its value; nothing if the model's own rules must read the data."""
     if b'"$type"' in serialize(data):  # pydantic would ignore it, and take another class
         return {field: within(field.name, field.shape.read, data)}
-    with suppress(ValueError, TypeError, Mismatch):
+    with suppress(*MISFIT_ERRORS):
         return {field: field.shape.read(data)}
     return {}
 

@@ -111,6 +111,10 @@ class Mismatch(Exception):
         return f"{self.reason} - at `${self.path}`"
 
 
+MISFIT_ERRORS: Final = (ValueError, TypeError, Mismatch, msgspec.DecodeError)
+"""What a shape raises for a value that does not fit. In older msgspec, its own is no ValueError."""
+
+
 def within(step: str | int, convert: Callable[[Any], Any], part: Any) -> Any:
     """Convert the field or the item *step*, and add it to the path of any error."""
     try:

@@ -12,7 +12,7 @@ from effactor._quoting import class_of, error_text, one_line
 from effactor._type_hints import named
 from effactor.topics._json.formats import Formats, members_of
 from effactor.topics._json.scalars import Unsupported
-from effactor.topics._json.shape import Mismatch, all_shapes
+from effactor.topics._json.shape import MISFIT_ERRORS, all_shapes
 
 _LONGEST_REASON: Final = 300  # characters
 # What pydantic adds to each of its errors. It quotes the input, which may be a secret.
@@ -77,7 +77,7 @@ def _is_json(value: Any) -> bool:
 
 
 def _reason_of(error: Exception) -> str:
-    if isinstance(error, ValueError | TypeError | Mismatch):
+    if isinstance(error, MISFIT_ERRORS):
         text = _DETAILS_OF_PYDANTIC.sub("", str(error))
     else:
         text = error_text(error)
