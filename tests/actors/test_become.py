@@ -536,7 +536,7 @@ def test_a_dry_run_notes_it() -> None:
 # --- every schedule
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_no_message_meets_the_wrong_behavior_in_any_schedule() -> None:
     """A door that is locked and opened: everybody enters once, and only while it is open."""
 

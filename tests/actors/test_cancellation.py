@@ -369,6 +369,7 @@ def test_children_that_are_done_with_do_not_pile_up_under_their_parent() -> None
     assert said == ["called"]
 
 
+@pytest.mark.search
 def test_a_long_line_of_tokens_and_many_callbacks_are_no_burden() -> None:
     token = first = CancellationToken()
     for _ in range(20_000):

@@ -26,6 +26,7 @@ from effactor import (
 from effactor.errors import AskFailed, HandlerFailed, Unhandled
 from effactor.interpreters import explore
 from effactor.programs import stash, unstash_all
+import pytest
 
 
 class Odd(Exception):
@@ -223,6 +224,7 @@ def test_an_async_generator_is_closed_when_its_actor_is_stopped_now(world: World
     assert world.run(body)
 
 
+@pytest.mark.search
 def test_guards_hold_in_every_schedule() -> None:
     class Till(Actor[Deposit]):
         def __init__(self) -> None:

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from effactor.actors import Full, Overflow
 from effactor.actors._mailbox_order import FifoInbox, PriorityInbox
+import pytest
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 
@@ -43,6 +44,7 @@ def drop(model: list[Item], item: Item, overflow: Overflow, *, by_priority: bool
     return oldest
 
 
+@pytest.mark.search
 @given(
     STEPS,
     st.one_of(st.none(), st.integers(1, 5)),

@@ -451,14 +451,14 @@ def two_guests(sim: Simulation) -> None:
     assert got[:2] == ["welcome ann", "welcome bob"]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_every_order_is_explored() -> None:
     verdict = explore(two_guests, schedules=2000, strategy="exhaustive")
     assert verdict.ok, verdict
     assert verdict.exhausted
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_other_actors_may_act_between_two_messages_that_were_put_back() -> None:
     def scenario(sim: Simulation) -> None:
         log.clear()

@@ -441,7 +441,7 @@ def test_a_stop_and_a_save_wait_for_the_same_messages_in_their_order(world: Worl
 # ---------------------------------------------------------------- explored
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_saved_state_is_one_that_the_actor_had_between_two_messages() -> None:
     async def scenario(sim: Simulation) -> None:
         system = sim.system
@@ -467,6 +467,7 @@ def test_a_saved_state_is_one_that_the_actor_had_between_two_messages() -> None:
     assert verdict.ok, verdict
 
 
+@pytest.mark.search
 def test_a_snapshot_by_another_may_fall_between_any_two_messages() -> None:
     async def scenario(sim: Simulation) -> None:
         system = sim.system

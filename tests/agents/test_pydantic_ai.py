@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from pydantic_ai import Agent
 
 # `make test` does not install pydantic-ai, so each test imports it.
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 @dataclass

@@ -44,6 +44,7 @@ def _makes_variable(call: ast.Call) -> bool:
     return ast.unparse(function) in {"ContextVar", "contextvars.ContextVar"}
 
 
+@pytest.mark.search
 def test_each_variable_of_the_library_is_internal(definitions: dict[str, ast.Call]) -> None:
     others = {name for name in definitions if not name.startswith(INTERNAL_PREFIX)}
     assert others == NOT_INTERNAL, f"begin its name with {INTERNAL_PREFIX}, or handlers inherit it"

@@ -91,7 +91,7 @@ def parameters_with_seconds_only(module_name: str) -> Iterator[str]:
                 yield f"{name}({parameter}=)"
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_no_public_parameter_takes_seconds_but_no_timedelta() -> None:
     modules = [name for name in PUBLIC_MODULES if name not in OWN_MODULES]
     found = {each for module in modules for each in parameters_with_seconds_only(module)}

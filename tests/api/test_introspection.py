@@ -86,7 +86,7 @@ def output_of(*arguments: str) -> str:
     return done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("module_name", PUBLIC_MODULES)
 def test_all_that_is_public_has_its_source_and_its_type_hints(module_name: str) -> None:
     # A fresh process, because a hint may resolve only after another module was imported.
@@ -100,6 +100,7 @@ def test_hints_from_modules_that_load_late_are_the_real_classes() -> None:
     assert asyncio.Future[None] in typing.get_args(hint)
 
 
+@pytest.mark.process
 def test_type_hints_need_no_extra() -> None:
     program = """
 import sys, typing

@@ -131,6 +131,7 @@ def test_a_simulation_shows_public_names() -> None:
     assert simulate(scenario).error is None
 
 
+@pytest.mark.process
 def test_help_needs_no_extra() -> None:
     program = """
 import inspect, pydoc, sys

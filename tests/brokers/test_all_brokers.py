@@ -120,7 +120,7 @@ class Shop:
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=pytest.mark.slow if name in SERVERS else marks_of(world),
+            marks=pytest.mark.process if name in SERVERS else marks_of(world),
         )
         for world in WORLDS
         for name in BROKERS
@@ -235,6 +235,7 @@ def test_what_was_not_acknowledged_when_a_member_dies_comes_again(run: Any) -> N
     run(scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("mode", ["graceful", "current"])
 def test_a_member_that_stops_between_messages_leaves_none_to_be_handled_twice(
     run: Any, mode: Any
@@ -309,6 +310,7 @@ def test_a_message_of_an_unknown_type_is_kept_and_stays_if_its_group_is_gone(run
     run(scenario)
 
 
+@pytest.mark.search
 def test_other_members_continue_while_a_message_fails(run: Any) -> None:
     async def work(order: Order, _: object) -> None:
         if order.number == 2:

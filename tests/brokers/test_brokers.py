@@ -76,7 +76,7 @@ class Clerk(Actor[Order]):
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=pytest.mark.slow if name == "redis" else marks_of(world),
+            marks=pytest.mark.process if name == "redis" else marks_of(world),
         )
         for world in WORLDS
         for name in BROKERS
@@ -145,6 +145,7 @@ def test_a_message_that_takes_too_long_in_each_loop_is_a_dead_letter_at_last(run
     assert (seen.count(2), seen[-1], dead) == (3, 3, [2])
 
 
+@pytest.mark.search
 def test_a_pool_takes_no_more_messages_than_it_has_workers(run: Any) -> None:
     log: list[Any] = []
     many = topic("many", Order, key=lambda order: order.number, partitions=10)
@@ -185,6 +186,7 @@ def test_a_short_lease_is_the_handlers_alone(run: Any) -> None:
     assert ended(log) == {"a": [0, 1, 2, 3]}
 
 
+@pytest.mark.search
 def test_a_full_mailbox_is_no_failed_try(run: Any) -> None:
     log: list[Any] = []
 

@@ -36,7 +36,7 @@ SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=pytest.mark.slow if name in SERVERS else marks_of(world),
+            marks=pytest.mark.process if name in SERVERS else marks_of(world),
         )
         for world in WORLDS
         for name in BROKERS

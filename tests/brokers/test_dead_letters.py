@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 LIVE, SIMULATED = ONE_OF_EACH
 jobs = topic("jobs", str)
-SLOW = pytest.mark.slow
+SLOW = pytest.mark.process
 SERVERS = [pytest.param("redis", marks=SLOW), "model"]
 CONSUMERS = ["actor", "loop", "agent", "stream", "mailbox"]
 EVERY = [
@@ -137,6 +137,7 @@ async def operator(shop: Shop) -> Any:
     return broker
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("broker", "kind"), EVERY)
 def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(
     run: Any, broker: str, kind: str
@@ -300,6 +301,7 @@ def test_a_malformed_entry_is_a_dead_letter(run: Any, broker: str, kind: str, fi
     run(broker, scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("broker", ["memory", *SERVERS])
 def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> None:
     async def scenario(shop: Shop) -> None:

@@ -837,7 +837,7 @@ def test_a_simulation_is_refused() -> None:
         Simulated(0).run(body)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_nothing_of_kafka_is_imported_without_it_and_one_line_says_what_to_install() -> None:
     code = """if True:
         import asyncio, os, sys, effactor.cli._topics, effactor.cli._worker

@@ -110,6 +110,7 @@ async def use_every_kind_of_topic(app: App, source: str, sink: str) -> None:
             await asyncio.sleep(0.2)
 
 
+@pytest.mark.process
 def test_an_app_runs_with_the_acls_of_the_guide_and_replicates_its_topics_like_their_source(
     cluster: SecuredCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

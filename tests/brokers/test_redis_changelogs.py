@@ -414,7 +414,7 @@ def test_a_scan_begins_again_if_its_cursor_may_be_wrong(fault: str) -> None:
     run(main())
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_real_server_gives_pages_that_are_small_also_if_the_values_are_large(
     redis_server: RedisServer,
 ) -> None:

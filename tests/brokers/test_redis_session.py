@@ -115,6 +115,7 @@ def application(request, respond):
 """
 
 
+@pytest.mark.process
 def test_each_worker_of_gunicorn_with_preload_gets_its_own_replies(
     start_redis: Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -176,6 +177,7 @@ asyncio.run(parent())
 """
 
 
+@pytest.mark.process
 def test_the_child_of_a_fork_takes_nothing_over_from_a_running_system(
     start_redis: Start, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -281,6 +283,7 @@ def test_a_command_that_is_refused_later_is_named_until_it_is_allowed(
     assert caplog.text.count("the user lacks +xadd;") == 1
 
 
+@pytest.mark.process
 def test_tls(start_redis: Start, tmp_path: Path) -> None:
     port, certificate, key = free_port(), tmp_path / "ca.pem", tmp_path / "key.pem"
     request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=redis"
@@ -319,6 +322,7 @@ def test_after_a_failover_it_finds_the_primary_by_its_name(
     assert "is volatile-lru" in caplog.text
 
 
+@pytest.mark.process
 def test_with_a_sentinel_it_finds_the_new_primary(start_redis: Start, tmp_path: Path) -> None:
     from redis.asyncio.sentinel import Sentinel
 

@@ -10,6 +10,8 @@ import pytest
 if TYPE_CHECKING:
     from shell import Shell
 
+pytestmark = pytest.mark.search
+
 PLAN = """
     from dataclasses import dataclass
     from effactor import Message

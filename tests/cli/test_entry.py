@@ -39,7 +39,7 @@ def started(shell: Shell, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_python_m_effactor_runs_a_module_of_the_current_folder(shell: Shell) -> None:
     shell.write("greeting.py", GREETING)
     result = started(shell, "-m", "effactor", "run", "greeting:hello", "--log", "info")
@@ -52,6 +52,7 @@ def test_python_m_effactor_runs_a_module_of_the_current_folder(shell: Shell) -> 
     assert wrong.returncode == 2
 
 
+@pytest.mark.process
 def test_the_console_script_finds_modules_of_the_current_folder(shell: Shell) -> None:
     shell.write("greeting.py", GREETING)
     # As in a console script: sys.path has the script's folder and not the current one.
@@ -65,7 +66,7 @@ def test_the_console_script_finds_modules_of_the_current_folder(shell: Shell) ->
     assert result.stdout == "hello\n"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_files_of_the_current_folder_hide_no_installed_module(shell: Shell) -> None:
     for name in ("typing", "re", "random", "socket", "click", "effactor_interpreters"):
         shell.write(f"{name}.py", HIDING)
@@ -111,6 +112,7 @@ PRINTING = """
 """
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("stdout", "why"),
     [(closed_pipe, "Broken pipe"), (full_disk, "No space left on device")],
@@ -150,6 +152,7 @@ NAMES = """
 """
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("target", ["simulate names:scenario", "run names:outcomes"])
 def test_names_are_printed_in_any_encoding_and_no_terminal_obeys_them(
     shell: Shell, target: str
@@ -164,7 +167,7 @@ def test_names_are_printed_in_any_encoding_and_no_terminal_obeys_them(
         assert b"\x1b" not in written.getvalue()
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_no_terminal_obeys_errors_and_logs(shell: Shell) -> None:
     shell.write("names.py", NAMES)
     for name in ("fails", "logs"):
@@ -173,6 +176,7 @@ def test_no_terminal_obeys_errors_and_logs(shell: Shell) -> None:
         assert "\x1b" not in result.stderr
 
 
+@pytest.mark.process
 def test_without_the_extra_it_says_what_to_install(shell: Shell) -> None:
     for missing in ("click", "rich"):
         script = (
@@ -184,6 +188,7 @@ def test_without_the_extra_it_says_what_to_install(shell: Shell) -> None:
         assert result.stderr == "effactor: the command line needs: pip install 'effactor[cli]'\n"
 
 
+@pytest.mark.search
 def test_ctrl_c_ends_with_130(shell: Shell) -> None:
     shell.write("slow.py", "raise KeyboardInterrupt")
     result = shell.effactor("run", "slow:work")
@@ -200,6 +205,7 @@ def test_version_and_help(shell: Shell) -> None:
         assert "effactor run shop:checkout_all" in result.out or "simulate" in result.out
 
 
+@pytest.mark.process
 def test_help_loads_no_interpreter(shell: Shell) -> None:
     script = (
         "import sys; from effactor.cli._main import main; main(['--help']); "

@@ -91,6 +91,7 @@ def test_wrong_types_are_found_where_they_are_written(shell: Shell) -> None:
     ]
 
 
+@pytest.mark.search
 def test_without_a_registry_the_option_is_named(shell: Shell) -> None:
     result = shell.effactor("flow", "validate", "types.yaml")
     assert result.status == 1

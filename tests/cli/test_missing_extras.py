@@ -171,7 +171,7 @@ def hide(monkeypatch: pytest.MonkeyPatch, package: str) -> None:
         monkeypatch.delitem(sys.modules, name, raising=False)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(("module", "extra", "command"), CASES)
 def test_a_missing_extra_gives_one_line(
     shell: Shell, monkeypatch: pytest.MonkeyPatch, module: str, extra: str, command: str

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from shell import Shell
 
 
-@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
 def store(request: pytest.FixtureRequest, shell: Shell) -> str:
     is_file = request.param == "sqlite"
     return str(shell.folder / "bank.db" if is_file else request.getfixturevalue("postgres_url"))
@@ -40,6 +40,7 @@ def bookings_of_bob(store: str, count: int, *amounts: int) -> list[int]:
     return asyncio.run(main())
 
 
+@pytest.mark.search
 def test_entries_that_are_set_aside_are_listed_discarded_and_retried(
     shell: Shell, store: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

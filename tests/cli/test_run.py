@@ -12,6 +12,8 @@ import pytest
 if TYPE_CHECKING:
     from shell import Shell
 
+pytestmark = pytest.mark.search
+
 WORK = """
     import asyncio, os, signal, sys
     from effactor import Actor

@@ -188,6 +188,7 @@ def sql(statement: str, file: str = "shop.db") -> list[Any]:
         return db.execute(statement).fetchall()
 
 
+@pytest.mark.search
 def test_list_has_a_line_for_each_run(shop: Shell) -> None:
     assert lines(shop, "list shop.db") == [
         "TIME succeeded paid order(5)",
@@ -201,6 +202,7 @@ def test_list_has_a_line_for_each_run(shop: Shell) -> None:
     assert run["started"].endswith("+00:00")
 
 
+@pytest.mark.search
 def test_list_has_filters_and_pages(shop: Shell) -> None:
     def ids(options: str) -> list[str]:
         return [run["id"] for run in data(shop, f"list shop.db {options}")]
@@ -215,6 +217,7 @@ def test_list_has_filters_and_pages(shop: Shell) -> None:
     assert "add --after declined" in first_page.err
 
 
+@pytest.mark.search
 def test_list_reads_one_page_by_default(shop: Shell) -> None:
     numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200)"
     columns = "runs (id, call, state, started)"
@@ -245,6 +248,7 @@ def operate_a_survey(shell: Shell, database: str) -> None:
     assert data(shell, f"prune {database} --older-than 0") == {"deleted": 1}
 
 
+@pytest.mark.search
 def test_an_operator_sees_why_a_run_waits_and_sends_the_right_signal(shell: Shell) -> None:
     operate_a_survey(shell, "shop.db")
 
@@ -253,7 +257,8 @@ def test_the_commands_work_on_postgres(shell: Shell, postgres_url: str) -> None:
     operate_a_survey(shell, postgres_url)
 
 
-@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.search
+@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.process)])
 def test_show_names_the_parent_and_lists_failed_children_first(
     shell: Shell, request: pytest.FixtureRequest, kind: str
 ) -> None:
@@ -267,7 +272,8 @@ def test_show_names_the_parent_and_lists_failed_children_first(
     assert len(children) == 20
 
 
-@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.search
+@pytest.mark.parametrize("kind", ["file", pytest.param("postgres", marks=pytest.mark.process)])
 def test_show_lists_checkpoints_with_their_steps(
     shell: Shell, request: pytest.FixtureRequest, kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -287,6 +293,7 @@ def test_show_lists_checkpoints_with_their_steps(
     assert len(data(shell, f"show {database} work")["checkpoints"]) == 4
 
 
+@pytest.mark.search
 def test_show_says_in_words_whether_a_permit_was_granted(shell: Shell) -> None:
     shell.write("purchases.py", ORDERS)
     python("pass_door()")
@@ -321,6 +328,7 @@ def test_no_command_creates_tables_or_shows_the_password(
     assert not postgres_server.sql(tables, postgres_url)
 
 
+@pytest.mark.search
 def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> None:
     assert lines(shop, "signal shop.db waiting note hello") == ["sent note: 'hello'"]
     shown = lines(shop, "show shop.db waiting")
@@ -343,6 +351,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
     assert "purchases" not in sys.modules
 
 
+@pytest.mark.search
 def test_show_draws_the_diagram_of_a_trace(shop: Shell) -> None:
     drawn = lines(shop, "show shop.db waiting --format mermaid")
     assert drawn[:2] == ["sequenceDiagram", "participant p1 as waiting"]
@@ -357,6 +366,7 @@ def test_show_draws_the_diagram_of_a_trace(shop: Shell) -> None:
     assert lines(shop, "show shop.db declined --format mermaid")[5].startswith("p2--xp1: failed")
 
 
+@pytest.mark.search
 def test_a_run_is_written_as_a_page_with_its_timeline(shop: Shell) -> None:
     page = "".join(lines(shop, "show shop.db waiting --format html"))
     assert page.startswith("<!DOCTYPE html>")
@@ -365,6 +375,7 @@ def test_a_run_is_written_as_a_page_with_its_timeline(shop: Shell) -> None:
     assert "href=" not in page
 
 
+@pytest.mark.search
 def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
     for given, value in [([], None), (["true"], True), (["yes"], "yes"), (["--", "-5"], -5)]:
         assert data(shop, "signal shop.db waiting x", *given)["value"] == value
@@ -373,6 +384,7 @@ def test_the_value_of_a_signal_is_json_or_a_word(shop: Shell) -> None:
     assert values == ["None", "True", "'yes'", "-5", "{'$tuple': [1]}"]
 
 
+@pytest.mark.process
 def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: Shell) -> None:
     command = [sys.executable, "-c", "from purchases import *; asyncio.run(own())"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
@@ -389,6 +401,7 @@ def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: She
     assert lines(shop, "cancel shop.db waiting") == ["already ended: succeeded"]
 
 
+@pytest.mark.search
 def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
     python("resume([], 'waiting', lambda status: status.state == 'stuck')")
     assert lines(shop, "show shop.db waiting")[-1].startswith("stuck: its program order is not")
@@ -396,6 +409,7 @@ def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
     assert data(shop, "cancel shop.db waiting --force")["state"] == "cancelled"
 
 
+@pytest.mark.search
 def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
     for code in ("purchases", "purchases:order", "purchases:PROGRAMS", "purchases purchases:order"):
         verdict, not_covered = lines(shop, f"check shop.db {code}")
@@ -408,6 +422,7 @@ def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
     assert sql("SELECT state FROM runs WHERE id = 'waiting'") == [("running",)]
 
 
+@pytest.mark.search
 def test_result_prints_how_a_run_has_ended_and_does_not_wait(shop: Shell) -> None:
     assert lines(shop, "result shop.db paid") == ["Receipt(total=1)"]
     assert "Declined" in lines(shop, "result shop.db declined", status=1)[0]
@@ -415,6 +430,7 @@ def test_result_prints_how_a_run_has_ended_and_does_not_wait(shop: Shell) -> Non
     assert data(shop, "result shop.db paid")["state"] == "succeeded"
 
 
+@pytest.mark.search
 def test_restart_continues_only_a_failed_run(shop: Shell) -> None:
     refusal = shop.effactor("runs", "restart", "shop.db", "paid")
     assert refusal.status == 2
@@ -425,6 +441,7 @@ def test_restart_continues_only_a_failed_run(shop: Shell) -> None:
     assert shown[1:] == ["1 TIME restart after Declined: too much", "running"]
 
 
+@pytest.mark.search
 def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
     waits = "lambda status: 'approved' in str(status.waits)"
     python(f"resume(PROGRAMS, 'client', {waits}, order(1, CLIENTS['bank']))")
@@ -438,6 +455,7 @@ def test_check_takes_renames_and_shared_objects(shop: Shell) -> None:
     assert data(shop, f"check shop.db purchases {renames} {shared}") == []
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("short", "long"), [("1w", "2w"), ("9.5d", "11d"), ("239h", "241h")])
 def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> None:
     sql("UPDATE runs SET started = started - 20 * 86400, state_changed = state_changed - 864000")
@@ -447,6 +465,7 @@ def test_prune_deletes_old_ended_runs(shop: Shell, short: str, long: str) -> Non
     assert sql("SELECT id FROM runs") == [("waiting",)]
 
 
+@pytest.mark.search
 def test_prune_deletes_the_replies_in_another_store(shell: Shell) -> None:
     shell.write("purchases.py", ORDERS)
     python("fill(store='cards.db')")
@@ -477,6 +496,7 @@ def test_prune_deletes_the_old_replies_in_postgres(
         assert "sesame" not in said.err
 
 
+@pytest.mark.search
 def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     evil = "'a' || char(27, 10, 13, 127, 155, 8238) || 'b'"
     waits = f"json_array(json_array('0', 'step', {evil}))"
@@ -490,6 +510,7 @@ def test_stored_text_has_no_control_characters(shop: Shell) -> None:
     assert len(lines(shop, "list shop.db")) == 3
 
 
+@pytest.mark.search
 def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     shop.write("empty.db", "")
     sql("CREATE TABLE other (x)", "other.db")

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
     from shell import Shell
 
+pytestmark = pytest.mark.search
+
 RACE = """
     from effactor import Actor
     from effactor import program
@@ -284,7 +286,6 @@ def test_ctrl_c_ends_with_130(shell: Shell) -> None:
     assert result.err == "effactor: interrupted after 0 of 9 schedules\n"
 
 
-@pytest.mark.slow
 def test_the_other_arguments_of_explore_are_options_too(shell: Shell) -> None:
     result = shell.effactor("simulate", "race:fine", "--strategy", "pct(2)", "--budget", "60")
     assert result.status == 0

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from effactor import ActorSystem
 from effactor.interpreters import RedisBroker
 from effactor.topics import Subscription, topic
+import pytest
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer
@@ -66,6 +67,7 @@ def test_groups_are_listed_and_removed(shell: Shell, redis_server: RedisServer) 
     assert shell.effactor("topics", "groups", *where).out == "there is no consumer group\n"
 
 
+@pytest.mark.search
 def test_a_server_that_is_not_there_is_named_without_its_password(shell: Shell) -> None:
     result = shell.effactor("topics", "lag", "--broker", "redis://user:secret@127.0.0.1:1")
     assert result.status == 2

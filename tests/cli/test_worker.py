@@ -34,6 +34,7 @@ WORK = """
 """
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("target", ["sums", "sums:app"])
 def test_a_worker_ends_after_the_event_that_it_handles(shell: Shell, target: str) -> None:
     shell.write("sums.py", WORK)
@@ -43,6 +44,7 @@ def test_a_worker_ends_after_the_event_that_it_handles(shell: Shell, target: str
     assert result.err == ""
 
 
+@pytest.mark.search
 def test_a_second_signal_ends_what_does_not_end(shell: Shell) -> None:
     shell.write("sums.py", WORK.replace("sleep(0.01)", "sleep(0.01 if value < 2 else 3600)"))
     with (shell.folder / "sums.py").open("a") as file:
@@ -102,6 +104,7 @@ BROKEN = """
 """
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("topic", "body", "why"),
     [

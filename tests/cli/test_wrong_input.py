@@ -61,6 +61,7 @@ def files(shell: Shell) -> None:
     (shell.folder / "latin.txt").write_bytes(b"tea\ncaf\xe9\n")
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("arguments", "line"),
     [

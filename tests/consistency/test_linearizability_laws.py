@@ -19,6 +19,8 @@ from hypothesis import strategies as st
 
 from effactor.consistency import History, Model, RecordedOperation, linearizable
 
+pytestmark = pytest.mark.search
+
 each_object = pytest.mark.parametrize("name", sorted(OBJECTS))
 
 
@@ -31,7 +33,6 @@ def one_part(operation: object) -> None:
 
 
 # 7 models, 100 histories each.
-@pytest.mark.slow
 @each_object
 @settings(max_examples=scaled(20))
 @given(data=st.data())
@@ -89,7 +90,6 @@ def test_the_parts_are_ok_exactly_if_the_whole_is(data: st.DataObject) -> None:
     assert parts.verdict == whole.verdict
 
 
-@pytest.mark.slow
 @each_object
 @settings(max_examples=scaled(12))
 @given(data=st.data())

@@ -105,7 +105,7 @@ def crowded() -> History:
     return history
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_limit_makes_the_verdict_unknown_and_it_is_neither_true_nor_false() -> None:
     report = linearizable(crowded(), models.queue(), limit=100)
     assert report.verdict == "unknown"

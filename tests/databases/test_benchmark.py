@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from redis_servers import RedisServer
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.check.__name__)
 def test_a_scenario_passes_with_the_fixes_and_without_them_fails_only_by_its_bug(
     scenario: Scenario, postgres_server: PostgresNode, redis_server: RedisServer, tmp_path: Path

@@ -469,6 +469,7 @@ def test_a_lock_from_outside_ends_the_search_and_is_named(
         explore(scenario, servers=[url])
 
 
+@pytest.mark.process
 def test_a_server_that_has_gone_ends_the_search_and_is_no_finding() -> None:
     with new_postgres() as server:
 

@@ -42,6 +42,7 @@ def client_of(cls: Any, url: str, **options: object) -> Any:
     return cls.from_url(url, socket_timeout=None, **options)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_transaction", [False, True])
 def test_only_a_pipeline_with_multi_is_one_step(url: str, *, is_transaction: bool) -> None:
     async def scenario() -> None:
@@ -115,6 +116,7 @@ async def increment(url: str) -> bytes:
         return await reader.readline()
 
 
+@pytest.mark.search
 def test_no_pair_of_commands_is_the_cause_if_both_orders_fail(redis_server: RedisServer) -> None:
     async def scenario() -> None:
         await asyncio.gather(increment(redis_server.url), increment(redis_server.url))
@@ -125,6 +127,7 @@ def test_no_pair_of_commands_is_the_cause_if_both_orders_fail(redis_server: Redi
     assert "in the other order" not in failure.explain()
 
 
+@pytest.mark.search
 def test_dpor_tries_both_orders_of_two_commands(redis_server: RedisServer) -> None:
     address = urlsplit(redis_server.url)
 
@@ -171,6 +174,7 @@ def test_a_message_arrives_in_the_step_that_publishes_it(url: str, protocol: int
     run_once(scenario, url)
 
 
+@pytest.mark.search
 def test_a_script_needs_no_load_in_the_first_run(url: str, redis_server: RedisServer) -> None:
     async def scenario() -> None:
         async with client_of(Redis, url) as client, client.lock("lock", timeout=10):
@@ -202,6 +206,7 @@ def test_a_failure_names_the_random_numbers_of_the_server_and_shows_no_secret(
     assert "hidden-value" not in run.trace.to_text()
 
 
+@pytest.mark.search
 def test_the_blocking_client_works_in_threads_with_a_pool_from_outside(url: str) -> None:
     client = client_of(redis.Redis, url)
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import effactor
+import pytest
 
 PAGES = sorted((Path(__file__).parents[2] / "docs" / "reference").glob("*.md"))
 _MODULE = re.compile(r"^\.\. automodule:: (\S+)\n((?:   :.*\n)*)", re.MULTILINE)
@@ -47,6 +48,7 @@ def test_the_page_of_effactor_links_to_each_of_its_names() -> None:
     assert sorted(re.findall(r"`~effactor\.\w+\.(\w+)`", page)) == sorted(effactor.__all__)
 
 
+@pytest.mark.search
 def test_each_public_name_is_described_on_one_page() -> None:
     pages = defaultdict[int, list[str]](list)
     for page in PAGES:

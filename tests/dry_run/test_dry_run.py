@@ -238,6 +238,7 @@ def test_records_know_the_named_programs_that_they_are_inside_of() -> None:
     ]
 
 
+@pytest.mark.search
 def test_a_named_program_inside_thousands_of_others_keeps_the_outermost_names() -> None:
     @program
     def down(n: int) -> Do[None]:
@@ -284,7 +285,7 @@ def test_a_program_may_make_the_answer_of_an_effect() -> None:
     assert kinds(trace.records) == ["perform", "sleep", "reply", "end"]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_long_programs_need_no_stack() -> None:
     chain: Program[int] = pure(0)
     for _ in range(300_000):
@@ -292,7 +293,7 @@ def test_long_programs_need_no_stack() -> None:
     assert dry_run(chain).outcome == Succeeded(300_000)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_program_may_do_as_many_operations_as_the_limit() -> None:
     @program
     def some(n: int) -> Do[None]:
@@ -344,6 +345,7 @@ def test_a_loop_without_operations_ends(monkeypatch: pytest.MonkeyPatch) -> None
     assert caught.value.busiest == ("/spinning#1",)
 
 
+@pytest.mark.search
 def test_a_program_that_thinks_between_operations_is_no_loop(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

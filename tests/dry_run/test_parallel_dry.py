@@ -142,7 +142,7 @@ def test_a_wait_with_a_time_limit_says_what_it_waits_for() -> None:
     stepping.close()
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_dry_run_goes_thousands_of_branches_deep() -> None:
     deep: Any = free_sleep(1)
     for _ in range(10_000):

@@ -94,6 +94,7 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
 ]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("wrong", "error", "words"), WRONG)
 @simulated
 async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> None:

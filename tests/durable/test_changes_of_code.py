@@ -135,6 +135,7 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
 }
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("change", CONTINUES)
 @simulated
 async def test_a_run_continues_after(change: str) -> None:
@@ -171,6 +172,7 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
 }
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("change", STUCK)
 @simulated
 async def test_a_run_is_stuck_after(change: str) -> None:
@@ -187,6 +189,7 @@ async def test_a_run_is_stuck_after(change: str) -> None:
     assert await life(version(before.attempt())) == "done"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("before", "after", "stored"),
     [
@@ -222,6 +225,7 @@ def within(**timeouts: float) -> Program[Any, Any]:
     return wait.tap(lambda _: REST)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("before", "after"),
     [
@@ -254,6 +258,7 @@ async def test_a_signal_does_not_move_to_another_wait() -> None:
         await life(waits(free_signal("go").timeout(DAY)))
 
 
+@pytest.mark.search
 @simulated
 async def test_the_object_of_a_method_counts_if_it_is_shared() -> None:
     euros = dict[str, int]()
@@ -277,6 +282,7 @@ def asking_twice(answers: list[bool]) -> Program[Any]:
     return ask.then(free_sleep(10)).then(ask).then(REST)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_old", [False, True])
 @simulated
 async def test_free_patched_gives_a_run_one_answer_for_ever(is_old: bool) -> None:
@@ -289,6 +295,7 @@ async def test_free_patched_gives_a_run_one_answer_for_ever(is_old: bool) -> Non
     assert set(answers) == {not is_old}
 
 
+@pytest.mark.search
 @simulated
 async def test_free_patched_is_true_at_a_place_that_an_old_run_has_yet_to_reach() -> None:
     await life(REST, 1)
@@ -338,6 +345,7 @@ async def test_an_outcome_that_cannot_be_stored_is_stuck_until_its_step_is_mende
     assert keys == [keys[0]] * 2
 
 
+@pytest.mark.search
 def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -> None:
     @simulated
     async def run() -> None:
@@ -361,6 +369,7 @@ def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -
     run()
 
 
+@pytest.mark.search
 @simulated
 async def test_only_force_ends_a_stuck_run() -> None:
     await life(version(), 60)
@@ -397,6 +406,7 @@ async def test_a_new_parameter_with_a_default_changes_only_new_runs() -> None:
         assert await durable.run(changed("jam", checked=True), id="new") == "jam"
 
 
+@pytest.mark.search
 @simulated
 async def test_a_new_parameter_without_a_default_makes_a_run_stuck() -> None:
     await life(version(), 1)
@@ -464,6 +474,7 @@ async def test_check_names_a_missing_class_of_an_actor_that_an_open_step_needs()
         assert await Durable(system, "shop.db", [main], actors=[Book]).check() == {}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_in_journal", [False, True])
 @simulated
 async def test_check_names_a_waiting_signal_that_the_code_cannot_read(is_in_journal: bool) -> None:

@@ -125,8 +125,8 @@ main = as_main(STEP)
 @pytest.fixture(
     params=[
         "sqlite",
-        pytest.param("postgres", marks=pytest.mark.slow),
-        pytest.param("temporal", marks=pytest.mark.slow),
+        pytest.param("postgres", marks=pytest.mark.process),
+        pytest.param("temporal", marks=pytest.mark.process),
     ]
 )
 def engine(request: pytest.FixtureRequest, tmp_path: Path) -> Engine:
@@ -177,6 +177,7 @@ async def test_a_stored_call_is_skipped_and_one_in_flight_is_repeated_with_its_k
     assert list(OUTSIDE.paid.values()) == [1, 1, 2, 3]
 
 
+@pytest.mark.search
 async def test_a_caught_exception_is_raised_again_and_a_large_result_is_stored(
     engine: Engine,
 ) -> None:
@@ -252,6 +253,7 @@ async def test_outside_of_a_step_it_only_calls() -> None:
     assert await checkpoint("sum", sum, [1, 2]) == 3
 
 
+@pytest.mark.search
 @simulated
 async def test_concurrent_calls_keep_their_outcomes_in_another_order() -> None:
     async def one(invoice: int) -> str:
@@ -269,6 +271,7 @@ async def test_concurrent_calls_keep_their_outcomes_in_another_order() -> None:
     assert OUTSIDE.calls == [0, 1, 2, 3]
 
 
+@pytest.mark.search
 @simulated
 async def test_equal_checkpoints_inside_different_ones_are_different_calls() -> None:
     async def customer(number: int) -> None:
@@ -284,6 +287,7 @@ async def test_equal_checkpoints_inside_different_ones_are_different_calls() -> 
     assert list(OUTSIDE.paid.values()) == OUTSIDE.calls == [1, 1]
 
 
+@pytest.mark.search
 @simulated
 async def test_concurrent_calls_that_only_a_lambda_tells_apart_are_refused() -> None:
     async def equal_calls() -> None:
@@ -354,6 +358,7 @@ class Twice(Middleware):
         return await next_fn(ctx, message)
 
 
+@pytest.mark.search
 @simulated
 async def test_retries_and_middleware_continue_at_the_failed_call() -> None:
     for name in ("retries", "middleware"):
@@ -369,6 +374,7 @@ async def test_retries_and_middleware_continue_at_the_failed_call() -> None:
         assert OUTSIDE.calls == [1, 2]
 
 
+@pytest.mark.search
 @simulated
 async def test_an_exception_that_was_handled_stays_when_the_attempt_fails_later() -> None:
     async def body() -> object:
@@ -390,6 +396,7 @@ async def test_an_exception_that_was_handled_stays_when_the_attempt_fails_later(
             await durable.result("r")
 
 
+@pytest.mark.search
 @simulated
 async def test_the_retry_of_a_program_begins_anew_unless_it_keeps_the_id() -> None:
     OUTSIDE.reset()
@@ -404,6 +411,7 @@ def _retried(options: SendOptions | None) -> Any:
     return free_ask(Payer, Task([1, 0]), options=options).retry(1)
 
 
+@pytest.mark.search
 @simulated
 async def test_no_call_begins_after_the_step_has_ended_and_the_one_in_flight_is_stored() -> None:
     OUTSIDE.reset()
@@ -441,6 +449,7 @@ async def test_an_actor_keeps_its_state_when_its_step_ends_before_its_handler() 
     assert await life(timed_out.then(free_ask(counting, 0))) == 2
 
 
+@pytest.mark.search
 @simulated
 async def test_one_id_for_other_receivers_messages_or_runs_shares_no_outcome() -> None:
     OUTSIDE.reset()
@@ -471,6 +480,7 @@ class Boss(Actor[str]):
         await hang_at_first()
 
 
+@pytest.mark.search
 @simulated
 async def test_an_ask_with_the_key_of_a_checkpoint_has_stored_checkpoints_too() -> None:
     await in_two_lives(nothing, free_ask(Boss, "go", timeout=DAY))
@@ -494,6 +504,7 @@ class Cashier(Actor[str], persistent="cashier"):
         pass
 
 
+@pytest.mark.search
 @simulated
 async def test_a_persistent_actor_skips_its_checkpoints_and_cannot_tell_inside_of_one() -> None:
     await in_two_lives(nothing, free_ask(virtual(Cashier, "c"), "pay", timeout=DAY))
@@ -504,6 +515,7 @@ async def test_a_persistent_actor_skips_its_checkpoints_and_cannot_tell_inside_o
         await life(free_ask(virtual(Cashier, "c"), "publish"), path="third.db")
 
 
+@pytest.mark.search
 @simulated
 async def test_again_deletes_the_checkpoints() -> None:
     @program
@@ -524,6 +536,7 @@ class Splitting(Middleware):
         return await next_fn(ctx, Task([1]))
 
 
+@pytest.mark.search
 @simulated
 async def test_middleware_and_handlers_that_have_succeeded_share_no_checkpoint() -> None:
     OUTSIDE.reset()
@@ -557,6 +570,7 @@ async def with_retries(body: Callable[[], Awaitable[object]]) -> object:
     return (await life(free_ask(Performing, Task(None), timeout=DAY))).output
 
 
+@pytest.mark.search
 @simulated
 async def test_an_exception_after_the_end_of_its_attempt_does_not_hide_a_later_result() -> None:
     async def body() -> list[int]:
@@ -566,6 +580,7 @@ async def test_an_exception_after_the_end_of_its_attempt_does_not_hide_a_later_r
     assert sorted(OUTSIDE.calls) == [1, 1, 2, 2, 3, 3]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("pause", [0, DAY])
 @simulated
 async def test_the_last_exception_of_an_attempt_does_not_hide_the_next_result(pause: float) -> None:
@@ -580,6 +595,7 @@ async def test_the_last_exception_of_an_attempt_does_not_hide_the_next_result(pa
     assert OUTSIDE.calls == [1, 1]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_stored_exception_that_ends_a_repetition_in_a_group_is_forgotten() -> None:
     async def body() -> object:
@@ -608,6 +624,7 @@ class Lingering(Actor[str]):
         await self.context.run_free(free_ask(Payer, Task([2]), options=options).exit())
 
 
+@pytest.mark.search
 @simulated
 async def test_a_task_that_outlives_its_step_can_ask_for_other_work_only() -> None:
     OUTSIDE.reset()
@@ -615,6 +632,7 @@ async def test_a_task_that_outlives_its_step_can_ask_for_other_work_only() -> No
     assert OUTSIDE.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_told_handler_outlives_the_step() -> None:
     async def body() -> None:
@@ -643,6 +661,7 @@ async def test_a_step_that_is_suspended_begins_no_call_on_its_way_out(engine: En
     assert OUTSIDE.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_timeout_inside_of_a_step_does_not_end_it() -> None:
     async def body() -> object:
@@ -660,6 +679,7 @@ async def test_a_timeout_inside_of_a_step_does_not_end_it() -> None:
     assert OUTSIDE.calls == [1, 2]
 
 
+@pytest.mark.search
 async def test_a_restart_keeps_the_checkpoints_of_a_repetition_that_failed_before_them(
     engine: Engine,
 ) -> None:
@@ -682,6 +702,7 @@ async def test_a_restart_keeps_the_checkpoints_of_a_repetition_that_failed_befor
     assert OUTSIDE.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_result_that_lacks_a_refused_call_is_not_stored() -> None:
     async def tolerant() -> None:
@@ -698,6 +719,7 @@ async def test_a_result_that_lacks_a_refused_call_is_not_stored() -> None:
     assert OUTSIDE.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_of_two_performances_of_one_call_both_get_the_first_outcome() -> None:
     async def draw() -> int:
@@ -743,6 +765,7 @@ async def catching(function: Callable[[], object]) -> None:
     await hang_at_first()
 
 
+@pytest.mark.search
 async def test_a_lost_class_makes_the_run_stuck_until_it_is_back(engine: Engine) -> None:
     OUTSIDE.body = partial(catching, partial(Receipt, 1))
     await start_and_hang(engine)
@@ -759,6 +782,7 @@ async def test_a_lost_class_makes_the_run_stuck_until_it_is_back(engine: Engine)
     assert OUTSIDE.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_result_that_cannot_be_stored_makes_the_run_stuck() -> None:
     async def swallowing() -> None:
@@ -773,6 +797,7 @@ async def test_a_result_that_cannot_be_stored_makes_the_run_stuck() -> None:
     assert OUTSIDE.calls == []
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("has_checkpoints", [True, False])
 def test_a_checkpoint_is_progress_so_many_crashes_make_no_run_stuck(has_checkpoints: bool) -> None:
     crashes = SUSPECT_CRASHES + MAX_STRIKES + 2
@@ -800,7 +825,6 @@ def test_a_checkpoint_is_progress_so_many_crashes_make_no_run_stuck(has_checkpoi
     assert ended.value == ("succeeded" if has_checkpoints else "stuck")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("moment", ["before the first", "during a call", "after the lease"])
 async def test_a_replaced_owner_on_postgres_begins_no_call(
     postgres_server: PostgresNode, moment: str
@@ -839,7 +863,7 @@ def _never(_lease: object) -> bool:
     return False
 
 
-@pytest.mark.slow
+@pytest.mark.search
 async def test_a_worker_of_temporal_begins_no_call_of_an_activity_that_has_ended(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
@@ -868,7 +892,7 @@ def _ignore(*_details: object) -> None:
     pass
 
 
-@pytest.mark.slow
+@pytest.mark.search
 async def test_temporal_without_a_store_warns(
     request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -889,7 +913,6 @@ async def test_a_file_from_before_checkpoints_gets_their_table(tmp_path: Path) -
     assert await life(STEP, path=path) == "paid 1"
 
 
-@pytest.mark.slow
 async def test_a_postgres_from_before_checkpoints_gets_their_table(
     postgres_server: PostgresNode,
 ) -> None:
@@ -903,6 +926,7 @@ async def test_a_postgres_from_before_checkpoints_gets_their_table(
     assert await life(STEP, path=url) == "paid 1"
 
 
+@pytest.mark.search
 def test_the_sweep_crashes_before_and_after_each_checkpoint() -> None:
     version = as_main(free_ask(Payer, Task([1, 2, 3])))
 
@@ -927,6 +951,7 @@ async def test_wrong_arguments_are_refused() -> None:
         await checkpoint("pay", lambda: pure(1))
 
 
+@pytest.mark.search
 @simulated
 async def test_a_checkpoint_in_the_body_of_a_program_is_refused() -> None:
     @program

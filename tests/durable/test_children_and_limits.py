@@ -83,6 +83,7 @@ def four_children() -> Do[list[Any]]:
     return list((yield from gather([free_run(end_as(how)).exit() for how in ways])))
 
 
+@pytest.mark.search
 @also_under_run_free
 async def test_a_parent_gets_the_result_failure_or_defect_of_its_child(engine: Engine) -> None:
     *exits, defect = await result_of(engine, four_children, end_as)
@@ -103,6 +104,7 @@ def impatient() -> Do[None]:
     yield from free_call(note, "continued")
 
 
+@pytest.mark.search
 @also_under_run_free
 async def test_an_interrupt_cancels_a_child_and_waits_for_its_finalizers(engine: Engine) -> None:
     await result_of(engine, impatient, tidy)
@@ -126,6 +128,7 @@ def starting() -> Do[list[str]]:
     return ids
 
 
+@pytest.mark.search
 @also_under_run_free
 async def test_an_independent_run_starts_once_for_each_id(engine: Engine) -> None:
     ids = await result_of(engine, starting, noting)
@@ -146,6 +149,7 @@ def parent(child: str) -> Do[Any]:
     return (yield from free_run(approval(), id=child))
 
 
+@pytest.mark.search
 @on_every_engine
 async def test_a_child_starts_once_and_its_exit_reaches_a_later_process(engine: Engine) -> None:
     SEEN.clear()
@@ -216,6 +220,7 @@ def crowd() -> Do[None]:
     yield from gather([free_run(visitor(name)) for name in "abcdef"])
 
 
+@pytest.mark.search
 @also_under_run_free
 async def test_as_many_runs_hold_a_permit_as_the_limit_has(engine: Engine) -> None:
     await result_of(engine, crowd, visitor)
@@ -273,6 +278,7 @@ def passer(name: str) -> Do[None]:
     yield from DOOR.with_permit(free_call(note, name))
 
 
+@pytest.mark.search
 @on_every_engine
 async def test_a_permit_and_its_line_survive_their_process(engine: Engine) -> None:
     SEEN.clear()
@@ -315,6 +321,7 @@ def changed_middle() -> Any:
     return middle
 
 
+@pytest.mark.search
 @on_every_engine
 async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_parent(
     engine: Engine,
@@ -347,6 +354,7 @@ def catching_up(last: datetime = datetime(1999, 1, 1, 3, tzinfo=UTC)) -> Do[Agai
     return Again(catching_up(due)) if due.day < 3 else None
 
 
+@pytest.mark.search
 @also_under_run_free
 async def test_a_schedule_catches_up_on_each_time_that_it_has_missed(engine: Engine) -> None:
     await result_of(engine, catching_up, noting)

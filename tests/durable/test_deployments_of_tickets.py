@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.engine import State
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 EXAMPLE = Path(demo_kill.__file__).parent
 REQUESTS_PER_VERSION = 80

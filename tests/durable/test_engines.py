@@ -71,14 +71,14 @@ class Backend(NamedTuple):
 
 ENGINES = [
     "sqlite",
-    pytest.param("postgres", marks=pytest.mark.slow),
-    pytest.param("temporal", marks=pytest.mark.slow),
+    pytest.param("postgres", marks=pytest.mark.process),
+    pytest.param("temporal", marks=pytest.mark.process),
 ]
 # For a test of the client or of a step's activity, to which the cache of workflows does not matter.
 once_on_temporal = pytest.mark.parametrize("backend", ENGINES, indirect=True)
 
 
-@pytest.fixture(params=[*ENGINES, pytest.param("uncached", marks=pytest.mark.slow)])
+@pytest.fixture(params=[*ENGINES, pytest.param("uncached", marks=pytest.mark.process)])
 def backend(request: pytest.FixtureRequest) -> Backend:
     if request.param == "sqlite":
         return Backend("sqlite", url="")
@@ -182,6 +182,7 @@ def decide() -> Do[Any, Any]:
     yield from free_signal("go")
 
 
+@pytest.mark.search
 async def test_a_replay_decides_as_the_run_did_and_is_silent(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -201,7 +202,7 @@ def timers(stored: bool) -> Do[Any, Any]:
     return (yield from race(*waits))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("has_signal", [False, True])
 async def test_overdue_timers_fire_in_order_and_lose_to_an_earlier_signal(
     engine: Engine, has_signal: bool
@@ -261,6 +262,7 @@ def holding() -> Do[None, Any]:
     yield from free_signal("go").ensure(undo)
 
 
+@pytest.mark.search
 async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps(engine: Engine) -> None:
     await engine.suspend(holding)
     async with engine.outsider() as other:
@@ -285,6 +287,7 @@ def collect(so_far: list[Any]) -> Do[Any]:
     return so_far if value is None else Again(collect([*so_far, value]))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_cancelled", [False, True])
 async def test_signals_wait_in_order_and_again_carries_them_over(
     engine: Engine, is_cancelled: bool
@@ -314,6 +317,7 @@ def version(*steps: str) -> Any:
     return changed
 
 
+@pytest.mark.search
 async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engine) -> None:
     await engine.suspend(version("a", "b"))
     new = version("a", "c")
@@ -365,6 +369,7 @@ async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
     assert SEEN == []
 
 
+@pytest.mark.search
 @once_on_temporal
 async def test_a_value_of_almost_the_largest_size_is_stored_and_passed_on(engine: Engine) -> None:
     text = 'é"' * (2**18 - 99)  # almost 1 MiB, and 2.5 MiB if it were escaped again
@@ -470,6 +475,7 @@ def shipping(refunds: bool) -> Do[Any, Any]:
         raise
 
 
+@pytest.mark.search
 async def test_a_restart_repeats_only_the_failed_step_with_a_new_key(
     engine: Engine, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -647,7 +653,7 @@ def noted_and_failed() -> Do[Any, Any]:
     raise BusyError
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @once_on_temporal
 async def test_prune_keeps_the_replies_that_a_young_failed_run_may_need(engine: Engine) -> None:
     async with engine.process(noted_and_failed, noted) as durable:

@@ -31,7 +31,7 @@ from effactor_interpreters.storage.values import Values
 
 A = TypeVar("A")
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 @pytest.fixture

@@ -62,6 +62,7 @@ async def seconds_to_end(
 ENDS = pytest.mark.parametrize("end", [None, ActorSystem.shutdown], ids=["leaving", "shutdown"])
 
 
+@pytest.mark.search
 @ENDS
 @simulated
 async def test_a_step_in_flight_is_finished_and_stored_and_no_other_starts(
@@ -74,6 +75,7 @@ async def test_a_step_in_flight_is_finished_and_stored_and_no_other_starts(
     assert steps.started == ["first", "second"]
 
 
+@pytest.mark.search
 @ENDS
 @simulated
 async def test_a_step_is_cancelled_after_five_seconds(end: Any) -> None:
@@ -83,12 +85,14 @@ async def test_a_step_is_cancelled_after_five_seconds(end: Any) -> None:
     assert steps.started == ["first", "first", "second"]
 
 
+@pytest.mark.search
 @ENDS
 @simulated
 async def test_a_run_that_only_waits_delays_nothing(end: Any) -> None:
     assert await seconds_to_end(free_sleep(DAY), end) == 0
 
 
+@pytest.mark.search
 @ENDS
 @simulated
 async def test_a_step_in_flight_can_still_reach_actors(end: Any) -> None:
@@ -160,6 +164,7 @@ async def test_the_last_outcome_is_stored_while_the_run_waits_for_its_losers() -
     assert await life(body) == "winner"
 
 
+@pytest.mark.search
 @ENDS
 @simulated
 async def test_a_step_that_runs_another_run_is_repeated_and_does_not_fail(end: Any) -> None:

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 BOOK = virtual(Book, "b")
 
 
+@pytest.mark.search
 @settings(max_examples=scaled(100), deadline=None)
 @given(racing_workflows())
 def test_a_random_program_has_the_same_result_and_effects(workflow: Node) -> None:
@@ -79,6 +80,7 @@ async def test_steps_that_never_wait_win_against_their_timeout(
     assert calls == ["charge", "book"]
 
 
+@pytest.mark.search
 async def test_an_endless_loop_of_steps_that_never_wait_still_times_out(tmp_path: Path) -> None:
     @program
     def poll() -> Do[None]:
@@ -143,6 +145,7 @@ async def test_a_step_that_raises_generator_exit_makes_its_run_stuck(tmp_path: P
 # ------------------------------------------------------------ tells
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "tell",
     [
@@ -234,6 +237,7 @@ def buying(forgotten: Callable[[], object]) -> Program[str]:
     return buy()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "forgotten",
     [
@@ -260,6 +264,7 @@ async def test_a_discarded_program_makes_the_run_stuck(forgotten: Callable[[], o
     assert await life(buying(int)) == "paid"  # the mended code continues
 
 
+@pytest.mark.search
 @simulated
 async def test_a_program_that_is_discarded_just_before_the_end_is_noticed() -> None:
     @program

@@ -80,6 +80,7 @@ async def start_jobs(durable: Durable, job: Any, number: int) -> None:
 # ---------------------------------------------------------------- rates
 
 
+@pytest.mark.search
 @simulated
 async def test_a_rate_counts_starts_however_long_they_run() -> None:
     job = limited_by(Limit("api", 2, per=60), seconds=DAY)
@@ -89,6 +90,7 @@ async def test_a_rate_counts_starts_however_long_they_run() -> None:
     assert STARTS == [0, 0, 60, 60, 120]
 
 
+@pytest.mark.search
 @simulated
 async def test_after_a_downtime_a_rate_still_holds() -> None:
     job = limited_by(Limit("api", 2, per=60))
@@ -101,6 +103,7 @@ async def test_after_a_downtime_a_rate_still_holds() -> None:
     assert STARTS == [0, 0, 1000, 1000, 1060, 1060, 1120]
 
 
+@pytest.mark.search
 @simulated
 async def test_waiters_that_time_out_neither_lengthen_nor_shorten_a_rest() -> None:
     STARTS.clear()
@@ -114,6 +117,7 @@ async def test_waiters_that_time_out_neither_lengthen_nor_shorten_a_rest() -> No
 # ---------------------------------------------------------------- deployments
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("old", "new", "seconds", "starts"),
     [
@@ -165,6 +169,7 @@ async def perform(durable: Durable, operation: Any, key: str, ownership: Ownersh
     return (await replica.engine_steps.perform(step, ownership)).body
 
 
+@pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_a_replaced_owner_takes_no_permit_and_starts_no_child(engine: Engine) -> None:
     async with engine.process(waiting) as durable:
@@ -177,6 +182,7 @@ async def test_a_replaced_owner_takes_no_permit_and_starts_no_child(engine: Engi
         assert await row_counts(durable) == {}
 
 
+@pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_a_step_that_is_repeated_with_its_key_has_one_effect(engine: Engine) -> None:
     async with engine.process(waiting) as durable:
@@ -222,6 +228,7 @@ async def start_child_that_fails(durable: Durable, ownership: Ownership) -> None
         await durable.result("child")
 
 
+@pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_prune_keeps_a_child_whose_start_its_parent_may_repeat(engine: Engine) -> None:
     async with engine.process(waiting, failing) as durable:
@@ -229,6 +236,7 @@ async def test_prune_keeps_a_child_whose_start_its_parent_may_repeat(engine: Eng
         assert await durable.prune(0) == 0
 
 
+@pytest.mark.search
 @simulated
 async def test_a_late_cancellation_by_its_parent_spares_a_child_that_was_restarted() -> None:
     async with process(waiting, failing) as durable:
@@ -242,6 +250,7 @@ async def test_a_late_cancellation_by_its_parent_spares_a_child_that_was_restart
         assert await engine_of(durable).inbox("child") == []
 
 
+@pytest.mark.search
 @simulated
 async def test_a_commit_that_arrives_after_an_again_is_not_stored() -> None:
     async with process(waiting) as durable:
@@ -279,6 +288,7 @@ def by_key(user: int) -> Do[None]:
     yield from Limit(f"user/{user}", 1).with_permit(pure(None))
 
 
+@pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_prune_leaves_no_row_of_limits_or_children(engine: Engine) -> None:
     main = as_main(gather([free_run(by_key(1)), free_run(by_key(2))]))
@@ -292,6 +302,7 @@ async def test_prune_leaves_no_row_of_limits_or_children(engine: Engine) -> None
         await until(is_empty)
 
 
+@pytest.mark.search
 @simulated
 async def test_rates_that_nobody_uses_are_forgotten_without_prune() -> None:
     async with process(by_key) as durable:

@@ -143,6 +143,7 @@ def unlucky() -> Do[None, Any]:
     yield from free_signal("go")
 
 
+@pytest.mark.search
 @on_real_engines
 async def test_errors_and_timeouts_are_failures_and_a_lost_race_is_none(engine: Engine) -> None:
     meters = Meters()
@@ -205,6 +206,7 @@ def rated() -> Do[None]:
     yield from Limit("email", 1, per=1000).with_permit(free_call(reserve))
 
 
+@pytest.mark.search
 @on_real_engines
 async def test_a_hanging_step_and_waits_for_limits_have_gauges(engine: Engine) -> None:
     meters = Meters()
@@ -220,6 +222,7 @@ async def test_a_hanging_step_and_waits_for_limits_have_gauges(engine: Engine) -
         assert list(meters.values("step.age")) == ["s hang"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_new_step_does_not_hide_the_age_of_an_old_one() -> None:
     meters = Meters()
@@ -259,6 +262,7 @@ async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None
         await meters.until("durable.runs", nothing | {"s cancelled": 1})
 
 
+@pytest.mark.search
 @on_engines("sqlite", "postgres")
 async def test_a_due_run_ages_while_no_replica_has_room(engine: Engine) -> None:
     meters = Meters()

@@ -37,6 +37,7 @@ class Page:
     pass
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("send", [free_ask, free_tell])
 @simulated
 async def test_a_run_is_stuck_while_the_state_of_its_actor_cannot_be_decoded(send: Any) -> None:
@@ -78,6 +79,7 @@ async def test_a_signal_that_is_stored_as_the_run_ends_is_logged(
     assert caplog.messages == ["the run 'r' has ended without receiving [\"signal 'late'\"]"]
 
 
+@pytest.mark.search
 async def test_cancelling_a_wide_run_takes_linear_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -119,6 +121,7 @@ async def test_entering_resumes_the_runs_after_leaving_was_cancelled() -> None:
             await durable.run(main(), id="r")
 
 
+@pytest.mark.search
 @simulated
 async def test_a_second_durable_does_not_move_the_actors_of_an_open_one() -> None:
     main = as_main(free_ask(BOOK, Note("a")))
@@ -130,6 +133,7 @@ async def test_a_second_durable_does_not_move_the_actors_of_an_open_one() -> Non
                 assert await first.run(main(), id=str(count)) == count
 
 
+@pytest.mark.search
 @simulated
 async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
     main = as_main(free_ask(BOOK, Note("a")))
@@ -142,6 +146,7 @@ async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
             assert await second.run(main(), id="r") == 1
 
 
+@pytest.mark.search
 async def test_force_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
     body = free_call(str).then(free_call(int)).then(free_signal("s"))

@@ -144,7 +144,7 @@ async def test_faults_cause_no_wrong_result_no_double_charge_and_no_lost_permit(
     check_tables(postgres_server, postgres_url)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 async def test_nothing_is_lost_when_a_synchronous_standby_is_promoted_under_load(
     launcher: Launcher, tmp_path: Path
 ) -> None:

@@ -98,6 +98,7 @@ def recorder() -> tuple[list[str], Any]:
 # ------------------------------------------------------------ 1 to 3: steps and their keys
 
 
+@pytest.mark.search
 @simulated
 async def test_a_stored_step_is_not_performed_again_and_one_in_flight_keeps_its_key() -> None:
     keys, call = recorder()
@@ -121,6 +122,7 @@ async def test_a_pruned_id_gets_new_keys() -> None:
     assert len(set(keys)) == 2
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("send", [free_ask, free_tell])
 @simulated
 async def test_a_persistent_actor_changes_once_for_a_step_that_is_repeated(send: Any) -> None:
@@ -141,6 +143,7 @@ async def test_a_message_without_an_id_has_the_key_of_its_step(options: Any) -> 
     assert re.fullmatch(r"r/\w{8}/0", key)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("id_", "times"), [(None, 3), ("charge 7", 1)])
 @simulated
 async def test_a_retry_is_a_new_step_unless_the_message_has_an_id(id_: Any, times: int) -> None:
@@ -203,6 +206,7 @@ async def test_each_kind_of_step_is_stored() -> None:
         assert await durable.run(main(), id="r") == (ActorRef.at("/echo"), ["a", "b"])
 
 
+@pytest.mark.search
 def test_a_tell_that_is_not_handled_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     @simulated
     async def run() -> None:
@@ -291,6 +295,7 @@ async def test_a_restart_that_lasts_longer_than_a_timeout_fires_it() -> None:
 # ------------------------------------------------------------ 6: shutdown and cancel
 
 
+@pytest.mark.search
 @simulated
 async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps() -> None:
     undo = free_ask(BOOK, Note("first")).then(free_sleep(10)).then(free_ask(BOOK, Note("second")))
@@ -309,6 +314,7 @@ async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps() -> N
         assert not await durable.cancel("r")
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("mode", ["drain", "now"])
 @simulated
 async def test_no_outcome_is_stored_while_the_system_shuts_down(mode: Any) -> None:
@@ -337,6 +343,7 @@ async def test_a_caller_that_leaves_cancels_nothing() -> None:
 # ------------------------------------------------------------ 7: signals
 
 
+@pytest.mark.search
 @simulated
 async def test_signals_wait_and_are_received_once_in_order() -> None:
     def get(name: str) -> Program[Any, Timeout]:
@@ -410,6 +417,7 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
     assert await life(free_call(get).map(lambda got: got is not original))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("body", "error", "words"),
     [
@@ -451,6 +459,7 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
     assert "has ended without receiving [\"signal 'typo'\"]" in caplog.text
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("work", "level", "reason"),
     [
@@ -475,6 +484,7 @@ def test_an_ordinary_failure_is_no_error_in_the_log(
     assert f"the run 'r' has failed: {reason}" in caplog.text
 
 
+@pytest.mark.search
 @simulated
 async def test_a_stream_of_a_list_or_of_times_is_resumed() -> None:
     def note(text: str) -> Program[int, Any]:
@@ -500,6 +510,7 @@ async def test_two_runs_cannot_share_a_semaphore() -> None:
 # ------------------------------------------------------------ status and prune
 
 
+@pytest.mark.search
 @simulated
 async def test_status_says_what_a_run_waits_for() -> None:
     body = zip_(free_signal("ok").timeout(DAY), free_call(slow, "a", 60))
@@ -519,6 +530,7 @@ async def test_status_says_what_a_run_waits_for() -> None:
     ]
 
 
+@pytest.mark.search
 @simulated
 async def test_prune_keeps_young_runs_and_the_replies_that_a_run_may_need() -> None:
     @program

@@ -14,6 +14,9 @@ from random_workflows import CHANGES, SIGNAL, TUNINGS, Node, Outside, edits_of, 
 
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate
+import pytest
+
+pytestmark = pytest.mark.search
 
 DEPLOY_TIMES = st.integers(0, 12).map(lambda seconds: seconds + 0.25)
 ENOUGH_SIGNALS = 30

@@ -125,6 +125,7 @@ class Steps:
 # ------------------------------------------------------------ kills
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("where", "takeover"), [(POSTGRES, 1 + LEASE), (TEMPORAL, 1 + LEASE), ("shop.db", 1)]
 )
@@ -149,7 +150,7 @@ def test_a_kill_runs_no_finalizer_and_another_replica_takes_over_after_the_lease
     in_three_orders(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_leaving_a_killed_replica_hands_nothing_over_and_closes_no_coroutine() -> None:
     async def scenario(sim: Simulation) -> None:
         steps = Steps()
@@ -180,7 +181,7 @@ def test_leaving_a_killed_replica_hands_nothing_over_and_closes_no_coroutine() -
     assert simulate(scenario, jitter=0).error is None
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_garbage_collector_closes_no_task_and_no_program_of_a_killed_replica() -> None:
     closed: list[str] = []
     background: list[asyncio.Task[None]] = []
@@ -216,6 +217,7 @@ def test_the_garbage_collector_closes_no_task_and_no_program_of_a_killed_replica
     assert simulate(scenario, jitter=0).value == []
 
 
+@pytest.mark.search
 @scripted
 async def test_a_kill_ends_the_actors_and_the_calls_of_clients(sim: Simulation) -> None:
     seen: list[str] = []
@@ -255,6 +257,7 @@ async def test_a_kill_ends_the_actors_and_the_calls_of_clients(sim: Simulation) 
     assert seen == []
 
 
+@pytest.mark.search
 @scripted
 async def test_a_killed_durable_is_still_a_client_but_cannot_be_entered(sim: Simulation) -> None:
     main = as_main(free_signal("go"))
@@ -267,6 +270,7 @@ async def test_a_killed_durable_is_still_a_client_but_cannot_be_entered(sim: Sim
         await pair.first.__aenter__()
 
 
+@pytest.mark.search
 @scripted
 async def test_a_step_can_kill_its_own_replica_before_its_outcome_is_stored(
     sim: Simulation,
@@ -284,6 +288,7 @@ async def test_a_step_can_kill_its_own_replica_before_its_outcome_is_stored(
         assert await pair.first.run(main(), id="r") == 2
 
 
+@pytest.mark.search
 @scripted
 async def test_another_replica_delivers_the_outbox_of_a_killed_one(sim: Simulation) -> None:
     async with two_replicas(as_main(free_sleep(1))) as pair:
@@ -297,6 +302,7 @@ async def test_another_replica_delivers_the_outbox_of_a_killed_one(sim: Simulati
 # ------------------------------------------------------------ pauses
 
 
+@pytest.mark.search
 @scripted
 async def test_a_pause_within_the_lease_only_delays_the_run(sim: Simulation) -> None:
     steps = Steps()
@@ -338,6 +344,7 @@ def test_a_replica_that_wakes_too_late_finishes_its_step_but_stores_and_begins_n
     in_three_orders(scenario)
 
 
+@pytest.mark.search
 @scripted
 async def test_a_replica_that_has_lost_its_lease_joins_again(sim: Simulation) -> None:
     main = as_main(free_call(slow, "done", 1))
@@ -350,6 +357,7 @@ async def test_a_replica_that_has_lost_its_lease_joins_again(sim: Simulation) ->
         assert await pair.second.result("r") == "done"
 
 
+@pytest.mark.search
 @scripted
 async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Simulation) -> None:
     book = virtual(Book, "ada")
@@ -362,6 +370,7 @@ async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Sim
         assert await asking == 2
 
 
+@pytest.mark.search
 @scripted
 async def test_a_paused_replica_gets_its_messages_and_signals_later(sim: Simulation) -> None:
     seen: list[int] = []
@@ -386,7 +395,7 @@ async def test_a_paused_replica_gets_its_messages_and_signals_later(sim: Simulat
     assert seen == [7, 7]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_replica_that_wakes_too_late_does_not_begin_a_step_that_it_has_stored() -> None:
     async def scenario(turns: int, sim: Simulation) -> None:
         calls: list[None] = []
@@ -410,6 +419,7 @@ def test_a_replica_that_wakes_too_late_does_not_begin_a_step_that_it_has_stored(
         assert simulate(partial(scenario, turns), order="asyncio").error is None
 
 
+@pytest.mark.search
 @scripted
 async def test_leaving_ends_a_pause(sim: Simulation) -> None:
     steps = Steps()
@@ -420,6 +430,7 @@ async def test_leaving_ends_a_pause(sim: Simulation) -> None:
     assert steps.seen == ["0 one begins", "2 one ends"]
 
 
+@pytest.mark.search
 @scripted
 async def test_only_a_system_of_the_test_with_an_open_durable_is_a_replica(sim: Simulation) -> None:
     async with two_replicas(as_main(free_sleep(1))) as pair:
@@ -431,6 +442,7 @@ async def test_only_a_system_of_the_test_with_an_open_durable_is_a_replica(sim: 
         sim.pause_replica(pair.first_system)
 
 
+@pytest.mark.search
 @scripted
 async def test_a_replica_cannot_be_killed_while_the_test_leaves_it(sim: Simulation) -> None:
     async def kill_in_the_grace_period() -> None:
@@ -466,7 +478,7 @@ def charging(where: str, *, is_idempotent: bool) -> Callable[[], Coroutine[Any, 
     return scenario
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("where", "faults", "line"),
     [
@@ -485,7 +497,7 @@ def test_a_search_finds_a_double_charge_and_its_token_replays_it(
     assert "assert 2 == 1" in str(replay(scenario, failure.token).error)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @on_both_servers
 def test_an_idempotent_charge_survives_kills_and_pauses(where: str) -> None:
     faults = Faults(3, kill_replica=True, pause_replica=True)
@@ -495,7 +507,7 @@ def test_an_idempotent_charge_survives_kills_and_pauses(where: str) -> None:
     assert verdict.injected["pause_replica"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_search_does_not_kill_the_last_replica() -> None:
     main = as_main(free_call(slow, "done", 1))
 
@@ -506,7 +518,7 @@ def test_a_search_does_not_kill_the_last_replica() -> None:
     assert explore(scenario, 10, faults=Faults(kill_replica=True)).injected == {"kill_replica": 0}
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_kill_is_no_fault_that_eventually_heals() -> None:
     faults = Faults(kill_replica=True, recoverable=eventually_heals)
     assert explore(charging(POSTGRES, is_idempotent=False), 10, faults=faults).injected == {
@@ -514,7 +526,7 @@ def test_a_kill_is_no_fault_that_eventually_heals() -> None:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("has_fence", [True, False])
 def test_only_the_fence_keeps_a_late_charge_from_landing_after_its_refund(
     monkeypatch: pytest.MonkeyPatch, has_fence: bool

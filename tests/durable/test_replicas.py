@@ -112,6 +112,7 @@ async def test_a_run_with_a_step_in_flight_stays_in_memory() -> None:
         assert in_memory(durable) == ["r"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_signal_that_its_owner_has_not_seen_wakes_the_released_run() -> None:
     async with process(waiting) as durable:
@@ -123,6 +124,7 @@ async def test_a_signal_that_its_owner_has_not_seen_wakes_the_released_run() -> 
         assert (await durable.status("r")).state == "succeeded"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("how", ["start", "result"])
 @simulated
 async def test_new_code_changes_the_timer_of_an_evicted_run_when_it_is_asked_for(how: str) -> None:
@@ -212,6 +214,7 @@ async def test_a_replica_that_cannot_claim_says_so_once_and_continues_later(
 # ------------------------------------------------------------ several replicas
 
 
+@pytest.mark.search
 @simulated
 async def test_a_replica_that_leaves_hands_its_runs_over_and_repeats_no_step() -> None:
     performed: list[int] = []
@@ -231,6 +234,7 @@ async def test_a_replica_that_leaves_hands_its_runs_over_and_repeats_no_step() -
     assert performed == [1, 2]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "rest", [pure(1), free_call(abs, 1), free_sleep(1), pure(Again(waiting()))]
 )
@@ -253,6 +257,7 @@ def real_leases(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(leases, "SimulatedLease", leases.ServerLease)
 
 
+@pytest.mark.search
 @pytest.mark.usefixtures("real_leases")
 @simulated
 async def test_no_step_begins_under_a_lease_whose_time_is_up() -> None:
@@ -269,6 +274,7 @@ async def test_no_step_begins_under_a_lease_whose_time_is_up() -> None:
         assert await durable.run(main(), id="r") != first_name
 
 
+@pytest.mark.search
 @pytest.mark.usefixtures("real_leases")
 @pytest.mark.parametrize("safeguard", ["row of the lease", "own clock"])
 @simulated
@@ -297,6 +303,7 @@ def versions() -> tuple[Callable[[], Any], Callable[[], Any]]:
     return as_main(free_signal("go")), as_main(free_signal("stop"))
 
 
+@pytest.mark.search
 @simulated
 async def test_a_run_is_stuck_only_when_every_living_replica_has_refused_it() -> None:
     old, new = versions()
@@ -317,6 +324,7 @@ async def test_a_run_is_stuck_only_when_every_living_replica_has_refused_it() ->
             assert (await first.status("r")).state == "running"
 
 
+@pytest.mark.search
 @simulated
 async def test_a_refused_run_is_stuck_when_the_replica_that_might_fit_has_left(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
@@ -388,7 +396,7 @@ async def stuck_runs() -> list[str]:
         return [status.id for status in await durable.runs("stuck")]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @simulated
 async def test_after_crashes_that_were_not_their_fault_runs_are_back_within_seconds() -> None:
     runs = [str(number) for number in range(30)]
@@ -399,7 +407,7 @@ async def test_after_crashes_that_were_not_their_fault_runs_are_back_within_seco
     assert service.begun == set(runs)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("killer", "others", "seconds_to_kill", "most_crashes"),
     [("7", 20, 0.2, 10), ("7", 8, 3, 20), ("with a ticker", 0, 0.4, 10)],
@@ -417,7 +425,7 @@ async def test_only_the_run_that_kills_its_process_is_set_aside(
     assert await stuck_runs() == [killer]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @simulated
 async def test_a_run_that_makes_progress_between_crashes_is_not_set_aside() -> None:
     main = as_main(gather([free_call(slow, "done", 1)] * 13, concurrency=1))
@@ -445,7 +453,7 @@ def collecting(received: list[Any], count: int) -> Do[Any, Any]:
     return received if len(received) == count else Again(collecting(received, count))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @simulated
 async def test_a_backlog_waits_in_the_inbox_and_arrives_in_order() -> None:
     async with process(collecting) as durable:

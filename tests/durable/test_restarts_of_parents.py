@@ -43,6 +43,7 @@ async def run_until_it_fails(durable: Durable, main: Any, broken: str) -> None:
     BROKEN.clear()
 
 
+@pytest.mark.search
 @on_engines("simulated", "temporal")
 async def test_a_failed_child_begins_anew_and_its_siblings_that_succeeded_do_not(
     engine: Engine,
@@ -66,6 +67,7 @@ async def is_done(name: str) -> None:
     await until(lambda: name in DONE)
 
 
+@pytest.mark.search
 @on_engines("simulated", "temporal")
 async def test_children_that_the_failure_has_cancelled_begin_anew_only_with_at(
     engine: Engine,
@@ -81,6 +83,7 @@ async def test_children_that_the_failure_has_cancelled_begin_anew_only_with_at(
     assert DONE == ["b", "a"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_child_that_was_starting_at_the_failure_begins_anew_although_it_has_an_id() -> None:
     main = as_main(gather([free_call(work, "b"), free_run(job("a", 60), id="a")]))
@@ -93,6 +96,7 @@ async def test_a_child_that_was_starting_at_the_failure_begins_anew_although_it_
     assert DONE == ["b", "a"]
 
 
+@pytest.mark.search
 @simulated
 async def test_at_repeats_a_child_but_refuses_to_repeat_one_whose_id_is_taken() -> None:
     children = free_run(job("a"), id="a").then(free_run(job("b")))
@@ -113,6 +117,7 @@ def two_steps() -> Do[Any]:
     return (yield from free_signal("go"))
 
 
+@pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_a_parent_waits_again_for_a_child_that_was_restarted(engine: Engine) -> None:
     main = as_main(free_run(two_steps(), id="child"))
@@ -142,6 +147,7 @@ async def test_on_temporal_a_parent_is_restarted_only_after_the_end_of_its_resta
     assert DONE == ["charge", "ship"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_parent_takes_the_result_of_a_child_that_has_since_succeeded() -> None:
     main = as_main(free_run(job("a"), id="child"))
@@ -154,6 +160,7 @@ async def test_a_parent_takes_the_result_of_a_child_that_has_since_succeeded() -
     assert DONE == ["a"]
 
 
+@pytest.mark.search
 @simulated
 async def test_the_second_exit_of_a_restarted_child_does_not_reach_its_parent() -> None:
     main = as_main(free_run(job("a"), id="child").exit().then(free_signal("go")))
@@ -169,6 +176,7 @@ async def test_the_second_exit_of_a_restarted_child_does_not_reach_its_parent() 
         assert (await durable.status("r")).changed == changed
 
 
+@pytest.mark.search
 @simulated
 async def test_a_restarted_run_keeps_the_permit_that_it_had_and_waits_anew_for_another() -> None:
     second = DOOR.with_permit(job("b")).delayed(1)

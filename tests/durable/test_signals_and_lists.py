@@ -56,6 +56,7 @@ def two_outcomes(first: object = None) -> Do[Any]:
     return [first, (yield from free_signal("outcome"))]
 
 
+@pytest.mark.search
 @on_every_engine
 async def test_a_signal_counts_once_for_its_key_also_after_again_restart_and_the_end(
     engine: Engine,
@@ -87,6 +88,7 @@ async def test_a_signal_counts_once_for_its_key_also_after_again_restart_and_the
     assert status.progress == "begun"
 
 
+@pytest.mark.search
 @on_every_engine
 async def test_runs_are_filtered_and_listed_in_pages(engine: Engine) -> None:
     async def ids(*state: Any, **filters: Any) -> list[str]:

@@ -231,6 +231,7 @@ FORGERIES = forgeries(
 )
 
 
+@pytest.mark.search
 @settings(max_examples=200)
 @given(FORGERIES)
 def test_no_forgery_touches_a_shared_object_or_names_another_function(text: str) -> None:

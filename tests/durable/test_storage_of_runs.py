@@ -112,6 +112,7 @@ async def test_a_timeout_reads_the_inbox_before_it_fires(file: Path) -> None:
     assert await life(body, path=file) == [7, 1]
 
 
+@pytest.mark.search
 def test_signals_that_come_between_commits_are_each_received_once() -> None:
     receive = free_signal("n").tap(lambda number: free_call(abs, number))
     main = as_main(gather([receive] * 6, concurrency=1))
@@ -159,6 +160,7 @@ async def test_a_start_whose_caller_is_cancelled_still_runs(file: Path) -> None:
         await waiting(durable)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("how", ["check", "resume"])
 async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) -> None:
     turns_at: list[int] = []
@@ -197,6 +199,7 @@ def long_then_again(is_first: bool) -> Do[Any]:
     return Again(long_then_again(False))
 
 
+@pytest.mark.search
 async def test_a_journal_that_is_replaced_while_it_is_read_is_read_again(file: Path) -> None:
     async with process(long_then_again, path=file) as durable:
         await durable.start(long_then_again(True), id="r")
@@ -234,6 +237,7 @@ async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed(
 # ------------------------------------------------------------ what later pages need
 
 
+@pytest.mark.search
 @simulated
 async def test_the_journal_has_each_beginning_its_arguments_and_the_wait_that_lost() -> None:
     body = free_call(slow, "x" * 9000, 1).then(free_signal("ok").timeout(5).attempt())
@@ -311,6 +315,7 @@ async def test_nothing_of_a_shared_object_but_its_name_is_stored_or_shown(
     assert SECRET not in str(sql(file, "SELECT * FROM runs JOIN events ON run = id"))
 
 
+@pytest.mark.search
 @simulated
 async def test_a_hidden_field_is_in_no_text_of_a_run() -> None:
     login = Login("ada", SECRET)
@@ -360,6 +365,7 @@ async def test_whoever_writes_the_file_decides_what_a_program_sees(file: Path) -
         assert await durable.result("r") == "1"
 
 
+@pytest.mark.search
 async def test_whoever_writes_the_file_can_start_only_the_programs_and_names_no_step(
     file: Path,
 ) -> None:

@@ -200,6 +200,7 @@ async def test_a_function_that_cannot_travel_is_named_at_once(engine: Engine) ->
         await engine.finish(local)
 
 
+@pytest.mark.search
 def test_the_crash_sweep_names_a_function_that_cannot_travel() -> None:
     verdict = crash_sweep(local())
     assert verdict.ok
@@ -500,7 +501,7 @@ def test_without_the_extra_one_line_says_what_to_install(monkeypatch: pytest.Mon
         Durable(ActorSystem(), "temporal://host/default/shop", [])
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_temporalio_is_imported_only_for_temporal() -> None:
     code = "from effactor.interpreters import Durable, crash_sweep; import sys; print(*sys.modules)"
     assert b"temporalio" not in subprocess.check_output([sys.executable, "-c", code])
@@ -512,13 +513,14 @@ async def test_a_simulation_needs_no_server() -> None:
         assert await durable.run(wide(2, 3), id="r") == 6
 
 
+@pytest.mark.search
 def test_what_an_imported_program_uses_travels_too() -> None:
     bought = place(Order.from_json(ORDERS.read_text(encoding="utf-8").splitlines()[0]))
     verdict = crash_sweep(bought, actors=ACTORS, temporal=True, token="crash-0-down-0-seed-0")  # noqa: S106
     assert verdict.ok, str(verdict)  # it publishes to a topic of another module
 
 
-@pytest.mark.slow
+@pytest.mark.process
 async def test_a_server_that_is_lost_ends_the_wait_and_the_worker(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

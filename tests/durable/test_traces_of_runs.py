@@ -101,6 +101,7 @@ async def test_a_replay_finds_the_link_of_a_signal_that_an_earlier_process_has_r
     assert links(traced) == {"call pay": ["signal a", "signal b"]}
 
 
+@pytest.mark.search
 @simulated
 async def test_the_signal_of_a_concurrent_branch_causes_only_what_follows_the_group() -> None:
     traced = Traced()
@@ -265,6 +266,7 @@ async def test_again_has_no_link_to_a_signal_that_has_caused_a_step() -> None:
     assert links(traced)["start main"] == ["start main"]
 
 
+@pytest.mark.search
 @simulated
 async def test_the_baggage_of_a_signals_sender_is_not_stored() -> None:
     traced = Traced()

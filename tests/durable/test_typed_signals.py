@@ -167,6 +167,7 @@ def collect() -> Do[Verdict]:
     return (yield from free_signal("go", Verdict))
 
 
+@pytest.mark.search
 def test_the_sweep_sets_aside_and_converts() -> None:
     def check(outcome: Any) -> None:
         assert outcome.value is Verdict.PAID
@@ -195,6 +196,7 @@ async def test_what_was_set_aside_stays_so_when_the_type_is_widened() -> None:
     assert await life(waiting_for(int | str)) == 5
 
 
+@pytest.mark.search
 @simulated
 async def test_an_open_wait_does_not_get_what_was_set_aside_before_a_deployment() -> None:
     await receive(waiting_for(int), "five")
@@ -222,6 +224,7 @@ async def test_a_run_is_stuck_without_the_wait_that_has_set_a_signal_aside() -> 
         await life(body(free_signal("other")))
 
 
+@pytest.mark.search
 @simulated
 async def test_a_replay_receives_the_value_as_it_was_first_converted() -> None:
     seen: list[Receipt] = []

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from pydantic_ai import Agent
     from pydantic_ai.durable_exec import BaseDurabilityCapability
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 HAS_SUCCEEDED = """body LIKE '{"$ok%'"""
 

@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
     from pydantic_ai import ModelMessage
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 @dataclass

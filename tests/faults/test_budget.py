@@ -56,7 +56,7 @@ def taken(scenario: Any, faults: Faults, schedules: int = 75) -> list[tuple[str,
     return runs
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_no_run_has_more_faults_than_its_budget_and_some_have_all() -> None:
     for budget in (1, 2, 3):
         runs = taken(replicas, Faults(budget, **EVERYTHING))
@@ -64,6 +64,7 @@ def test_no_run_has_more_faults_than_its_budget_and_some_have_all() -> None:
         assert () in runs
 
 
+@pytest.mark.search
 def test_a_kind_has_its_own_maximum_and_its_own_actors() -> None:
     runs = taken(replicas, Faults(3, crash=1, restart=["/b"]))
     said = [fault for run in runs for fault in run]
@@ -73,6 +74,7 @@ def test_a_kind_has_its_own_maximum_and_its_own_actors() -> None:
     assert any(len(run) > 1 for run in runs)
 
 
+@pytest.mark.search
 def test_faults_do_not_shift_what_programs_draw() -> None:
     @program
     def draws(account: ActorRef[Any]) -> Do[list[float]]:
@@ -90,6 +92,7 @@ def test_faults_do_not_shift_what_programs_draw() -> None:
         assert faulty.value == simulate(scenario, seed=seed).value
 
 
+@pytest.mark.search
 def test_without_a_fault_the_schedule_is_the_one_without_faults() -> None:
     same = 0
     for seed in range(60):
@@ -100,7 +103,7 @@ def test_without_a_fault_the_schedule_is_the_one_without_faults() -> None:
     assert same
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("recoverable", "down"),
     [(minority_of(list("abc")), 1), (minority_of(["/a", "/b"]), 0), (None, 3)],
@@ -113,7 +116,7 @@ def test_a_fault_that_nothing_survives_is_never_offered(recoverable: Any, down: 
     assert max(hit) == down
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_what_never_heals_or_forgets_everything_may_be_excluded() -> None:
     runs = taken(replicas, Faults(2, crash=True, pause=True, recoverable=eventually_heals))
     assert {fault.split(" ")[-1] for run in runs for fault in run} == {"paused"}
@@ -121,6 +124,7 @@ def test_what_never_heals_or_forgets_everything_may_be_excluded() -> None:
     assert max(len({f for f in run if f[7] in "abc"}) for run in runs) == 2
 
 
+@pytest.mark.search
 def test_a_predicate_sees_the_situation() -> None:
     seen: list[Situation] = []
 
@@ -178,7 +182,7 @@ def committing(*, again: bool) -> Callable[[Simulation], None]:
     return scenario
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_healed_core_must_make_progress() -> None:
     faults = Faults(2, crash=True, pause=True, heal=["/leader", "/follower"])
     assert explore(committing(again=True), 100, faults=faults, max_delay=0).ok
@@ -189,6 +193,7 @@ def test_a_healed_core_must_make_progress() -> None:
     assert repr(replay(committing(again=False), failure.token).error) == repr(failure.error)
 
 
+@pytest.mark.search
 def test_without_healing_nobody_can_demand_progress() -> None:
     assert not explore(
         committing(again=True), 500, faults=Faults(crash=True), max_delay=0, max_steps=300
@@ -346,7 +351,7 @@ def some() -> Faults:
     return Faults(2, crash=True, restart=True, drop=True, partition=True)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_faults_and_tokens_are_the_same_in_every_process() -> None:
     root = Path(__file__).parents[2]
     folders = [root, root / "interpreters", root / "tests", root / "tests/support"]
@@ -374,6 +379,7 @@ def test_faults_and_tokens_are_the_same_in_every_process() -> None:
         assert ran == again
 
 
+@pytest.mark.search
 def test_the_report_names_faults_and_early_timers() -> None:
     failure = explore(moving(Teller), faults=Faults(crash="/teller")).failure
     assert failure is not None
@@ -392,7 +398,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
     assert "explore with a smaller max_delay" in failure.explain()
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_lossy_networks_lose_any_number_of_messages() -> None:
     runs = [simulate(replicas, seed=seed, lossy=True) for seed in range(100)]
     assert max(len(run.faults) for run in runs) > 2
@@ -402,6 +408,7 @@ def test_lossy_networks_lose_any_number_of_messages() -> None:
     assert len(verdict.failure.faults) == 2
 
 
+@pytest.mark.search
 def test_a_plan_and_a_budget_go_together() -> None:
     runs = taken(replicas, Faults(1, pause=True, plan=crash("/a", before_event=1)), 100)
     assert max(map(len, runs)) == 1

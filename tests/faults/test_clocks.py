@@ -232,6 +232,7 @@ def test_a_timeout_that_is_passed_on_counts_by_the_clock_of_who_has_it(drift: fl
     assert run.error is None
 
 
+@pytest.mark.search
 def test_no_fault_of_a_clock_makes_an_actor_wake_too_early_by_itself() -> None:
     def scenario(sim: Simulation) -> None:
         slept = sim.run(free_ask(sim.spawn(Sleeper, "sleeper"), Sleep(10.0)))

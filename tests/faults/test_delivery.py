@@ -109,6 +109,7 @@ def test_asks_pass_causally_what_they_bring_about() -> None:
     assert orders("causal", scenario) == {"Ab"}
 
 
+@pytest.mark.search
 def test_a_token_remembers_the_order_of_delivery() -> None:
     def wrong(sim: Simulation) -> None:
         assert of_one_sender(sim) == "ab"

@@ -9,6 +9,8 @@ from faults.programs import CASES
 
 from effactor.interpreters import explore, replay
 
+pytestmark = pytest.mark.search
+
 IDS = [case[0] for case in CASES]
 
 
@@ -34,7 +36,6 @@ def test_a_fault_breaks_who_did_not_expect_it(
     assert guided.misaligned == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "wrong", "right", "conditions"), CASES, ids=IDS)
 def test_a_fault_spares_who_expected_it(
     kind: str, wrong: Any, right: Any, conditions: dict[str, Any]

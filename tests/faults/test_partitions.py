@@ -75,7 +75,7 @@ def test_of_many_actors_halves_are_drawn_equally_for_equal_seeds() -> None:
     assert 3.5 < sum(sizes) / len(sizes) < 4.5
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_cut_between_groups_replays_and_heals() -> None:
     for number, named in ((3, True), (8, True), (8, ["/n0", "/n3"])):
         scenario = partial(gossiping, number)
@@ -94,6 +94,7 @@ def test_a_cut_between_groups_replays_and_heals() -> None:
             }
 
 
+@pytest.mark.search
 def test_where_ways_were_drawn_nothing_is_proven() -> None:
     def gossips(number: int, named: Any) -> Any:
         faults = Faults(partition=named)
@@ -104,7 +105,7 @@ def test_where_ways_were_drawn_nothing_is_proven() -> None:
     assert not gossips(5, True).exhausted
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_halves_leave_no_majority() -> None:
     group = ["/a", "/b", "/c", "/d"]
     conditions: dict[str, Any] = {"max_delay": 0, "schedules": 300}

@@ -78,6 +78,7 @@ def adds(number: int) -> Callable[[Simulation], Any]:
     return scenario
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("fault", "expected"),
     [
@@ -349,6 +350,7 @@ def test_calls_and_sites_fail_by_number() -> None:
     ]
 
 
+@pytest.mark.search
 def test_an_unhealed_program_says_it_was_a_planned_fault_that_broke_it() -> None:
     failure = explore(paying(""), faults=Faults(0, plan=external(charge, "maybe"))).failure
     assert failure is not None

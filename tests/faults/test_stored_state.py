@@ -48,6 +48,7 @@ async def add(sim: Simulation, cls: type[Cart], amount: int) -> Any:
             continue
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("faults", [Faults(restart=True), Faults(crash=True)])
 def test_only_a_persistent_virtual_actor_survives_faults(faults: Faults) -> None:
     def adds(cls: type[Cart]) -> Any:
@@ -60,6 +61,7 @@ def test_only_a_persistent_virtual_actor_survives_faults(faults: Faults) -> None
     assert adds(StoredCart).ok
 
 
+@pytest.mark.search
 def test_a_crash_comes_on_both_sides_of_the_commit() -> None:
     seen: set[tuple[int, int]] = set()
 
@@ -76,6 +78,7 @@ def test_a_crash_comes_on_both_sides_of_the_commit() -> None:
     assert seen == {(0, 0), (5, 0), (5, 5)}  # what the handler added, and what was stored
 
 
+@pytest.mark.search
 def test_a_duplicate_changes_nothing() -> None:
     async def scenario(sim: Simulation) -> None:
         cart = await sim.system.spawn(StoredCart, "ada")
@@ -98,6 +101,7 @@ def test_a_restart_by_hand_keeps_the_state() -> None:
     assert simulate(scenario).value == [2, 2]
 
 
+@pytest.mark.search
 def test_dpor_tries_both_orders_of_transactions() -> None:
     seen: set[tuple[tuple[int, int], ...]] = set()
 

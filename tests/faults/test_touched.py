@@ -108,6 +108,7 @@ TABLE: list[tuple[str, Any, set[str]]] = [
 ]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("kind", "whom", "touched"), TABLE, ids=[line[0] for line in TABLE])
 def test_a_fault_touches_what_the_guide_says(kind: str, whom: Any, touched: set[str]) -> None:
     faults = Faults(**{kind: whom})
@@ -144,6 +145,7 @@ def test_a_notice_waits_only_where_the_hosts_are_apart() -> None:
     assert simulate(scenario).value == (0, 1)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("faults", [Faults(crash=True), Faults(restart=True)], ids=str)
 def test_nobody_crashes_while_starting_which_would_fail_the_scenario(faults: Faults) -> None:
     class Slow(Log):

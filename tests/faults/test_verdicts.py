@@ -26,6 +26,7 @@ def tells_at_once(sim: Simulation) -> None:
     sim.run_all([free_tell(account, Add()) for account in accounts])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("conditions", "said"),
     [
@@ -49,6 +50,7 @@ def test_a_verdict_names_its_conditions(conditions: dict[str, Any], said: str) -
     assert f"(strategy random, seed 0, {said})" in text
 
 
+@pytest.mark.search
 def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     faults = Faults(2, crash="/teller", pause=True, mailbox_full=True)
     verdict = explore(moving(Sender), 300, faults=faults)
@@ -62,6 +64,7 @@ def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     ) in str(verdict)
 
 
+@pytest.mark.search
 def test_a_planned_fault_counts_only_when_it_has_happened() -> None:
     def injected(fault: Any) -> dict[str, int]:
         return explore(retrying("k"), 10, faults=Faults(0, plan=fault), max_delay=0).injected
@@ -84,7 +87,7 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_processes_come_to_the_same_verdict_with_faults() -> None:
     # The portfolio reduces nothing where faults may come between, in none of its processes.
     count = partial(explore, tells_at_once, 60, faults=Faults(2, crash=True, drop=True))
@@ -111,11 +114,13 @@ def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
     assert seen["dpor"] < seen["exhaustive"] == {1, 2}
 
 
+@pytest.mark.search
 def test_no_floor_is_promised_where_faults_may_come_between() -> None:
     assert explore(moving(Sender), 50, strategy="pct").floors
     assert not explore(moving(Sender), 50, strategy="pct", duplicating=True, max_delay=0).floors
 
 
+@pytest.mark.search
 def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
     failure = explore(telling(again=False), lossy=True, max_delay=0).failure
     assert failure is not None

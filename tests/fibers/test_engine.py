@@ -43,7 +43,7 @@ class Draw(Effect[int]):
     """Answers a number."""
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_million_left_nested_steps() -> None:
     value: Program[int] = pure(0)
     for _ in range(MILLION):
@@ -51,7 +51,7 @@ def test_a_million_left_nested_steps() -> None:
     assert run_free(value) == MILLION
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_million_right_nested_steps() -> None:
     def count(n: int) -> Program[int]:
         return pure(n) if n == MILLION else pure(n + 1).bind(count)
@@ -59,6 +59,7 @@ def test_a_million_right_nested_steps() -> None:
     assert run_free(count(0)) == MILLION
 
 
+@pytest.mark.search
 def test_a_hundred_thousand_maps() -> None:
     value: Program[int] = pure(0)
     for _ in range(100_000):
@@ -80,12 +81,12 @@ def sink(n: int) -> Do[int, str]:
     return (yield from sink(n - 1))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_hundred_thousand_nested_blocks() -> None:
     assert run_free(depth(100_000)) == 100_000
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_failure_unwinds_deep_blocks_and_chains() -> None:
     assert run_free(sink(2_000).attempt()) == Failure("bottom")
     value: Program[Any, str] = fail("x")

@@ -458,6 +458,7 @@ def test_forks_of_forks_end_from_the_inside(world: World) -> None:
     assert log == list(range(20, -1, -1))
 
 
+@pytest.mark.search
 def test_a_chain_of_forks_takes_time_in_proportion_to_its_length() -> None:
     def lines_of(levels: int) -> int:
         """Count the lines of Python that a chain of so many forks takes."""
@@ -491,6 +492,7 @@ def _lines(action: Callable[[], object]) -> int:
     return count
 
 
+@pytest.mark.search
 def test_a_chain_of_forks_thousands_deep_ends_without_recursion(world: World) -> None:
     @program
     def deep(level: int) -> Do[int]:
@@ -506,6 +508,7 @@ def instances_of(class_name: str) -> int:
     return len([thing for thing in gc.get_objects() if type(thing).__name__ == class_name])
 
 
+@pytest.mark.search
 def test_a_scope_forgets_forks_that_ended_well() -> None:
     @program
     def work(count: int) -> Do[int]:
@@ -542,6 +545,7 @@ def test_a_fork_forgets_those_who_do_not_wait_any_more() -> None:
     assert sizes[0] <= 2
 
 
+@pytest.mark.search
 def test_many_short_forks_in_one_run(world: World) -> None:
     @program
     def work() -> Do[int]:
@@ -708,6 +712,7 @@ def test_a_deadlock_names_the_fork_that_is_waited_for() -> None:
     assert "waits for the end of 5 forks (lazy, lazy, lazy, ...)" in said
 
 
+@pytest.mark.search
 def test_a_deadlock_of_forks_that_wait_for_each_other_or_in_a_long_chain_is_told() -> None:
     @program
     def waits(handles: list[Fiber[Any, Any]], number: int) -> Do[Any]:
@@ -755,6 +760,7 @@ def test_a_crash_runs_no_finalizer_of_forks() -> None:
     assert log == []
 
 
+@pytest.mark.search
 def test_every_order_of_forks_is_tried_and_can_be_replayed() -> None:
     @program
     def adds(amounts: list[int], cell: list[int]) -> Do[None]:

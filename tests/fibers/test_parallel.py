@@ -833,7 +833,7 @@ WRAPS: dict[str, Callable[[Any], Any]] = {
 DEPTH = 1_500  # Python's recursion ends at 1,000
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @in_one_of_each
 @pytest.mark.parametrize("name", WRAPS)
 def test_thousands_of_branches_within_each_other_need_no_recursion(world: World, name: str) -> None:
@@ -845,7 +845,7 @@ def test_thousands_of_branches_within_each_other_need_no_recursion(world: World,
     assert log == ["cleaned", "won", "cleaned"]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @in_one_of_each
 def test_thousands_of_branches_side_by_side(world: World) -> None:
     many = 20_000

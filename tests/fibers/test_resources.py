@@ -293,7 +293,7 @@ def check(history: History, at: float | None) -> None:
             assert told, "interrupted, and not told"
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @in_all
 @given(shape=shapes)
 @settings(max_examples=scaled(5), suppress_health_check=[HealthCheck.function_scoped_fixture])

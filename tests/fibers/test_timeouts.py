@@ -152,6 +152,7 @@ def test_zero_seconds_let_it_run_until_it_first_waits(world: World, kind: str) -
     assert log == ["a", "b", "c"]
 
 
+@pytest.mark.search
 def test_zero_seconds_do_so_on_a_busy_loop_too(world: World, kind: str) -> None:
     value = gather([limited(kind, pure(n), 0) for n in range(5000)])
     assert run(world, value) == Succeeded(list(range(5000)))
@@ -336,7 +337,7 @@ def test_no_timer_is_left_when_it_has_ended(world: World, kind: str, end: str) -
     assert world.run(body) == []
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @in_one_of_each
 @pytest.mark.parametrize("depth", [1_500])  # Python's recursion ends at 1,000
 def test_thousands_of_limits_within_each_other_need_no_recursion(

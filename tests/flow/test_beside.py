@@ -92,6 +92,7 @@ def test_a_flow_that_a_function_makes_may_send_something_too(world: World) -> No
     assert log.index("b ends") < log.index("side ends")
 
 
+@pytest.mark.search
 def test_a_side_may_have_sides_and_a_loop_many(world: World) -> None:
     assert run(world, a.notify(b.notify(b.notify(b))), least=3) == "a(x)"
     assert log.count("b ends") == 3

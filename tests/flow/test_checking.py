@@ -253,7 +253,7 @@ def test_flows_that_take_anything_have_no_problems(flow: Flow[Any, Any]) -> None
     assert all(problem.what.startswith(allowed) for problem in check(flow))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_flow_of_any_length_is_checked() -> None:
     flow: Flow[Any, Any] = pure(anything)
     for _ in range(4_000):

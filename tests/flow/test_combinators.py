@@ -109,6 +109,7 @@ def a_program_that_dies(_value: Any) -> Program[Any]:
     return answering(1).map(refuse)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "function", [refuse, refuse_later, a_program_that_fails, a_program_that_dies]
 )

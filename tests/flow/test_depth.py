@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
     from effactor import ActorSystem
 
+pytestmark = pytest.mark.search
+
 DEEP = 10_000
 AnyFlow = Flow[Any, Any]
 
@@ -85,7 +87,6 @@ def nested(shape: str, inmost: AnyFlow) -> AnyFlow:
     return functools.reduce(lambda flow, _: SHAPES[shape](flow), range(depth), inmost)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 @in_one_of_each
 def test_a_deep_flow_runs_w38(world: World, shape: str) -> None:
@@ -93,7 +94,6 @@ def test_a_deep_flow_runs_w38(world: World, shape: str) -> None:
     assert log == ["a begins", "a ends"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["map", "flat_map right", "branches", "broadcast"])
 def test_a_deep_flow_is_a_value(shape: str) -> None:
     flow = nested(shape, pure(add))
@@ -120,7 +120,6 @@ async def test_a_flow_may_lead_to_itself_thousands_of_times(system: ActorSystem)
     assert await system.run_free(onward(0).to_program(0)) == 30_000
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["map", "tap", "notify", "timeout", "broadcast"])
 @in_one_of_each
 def test_a_failure_finds_its_way_out_of_a_deep_flow(world: World, shape: str) -> None:

@@ -70,6 +70,7 @@ def outcome(world: World, flow: AnyFlow, value: Any) -> str:
     return world.run(body)
 
 
+@pytest.mark.search
 @given(flows(), st.sampled_from([0, (0, 1), [0, 1]]))
 def test_all_worlds_agree_about_a_flow(flow: AnyFlow, value: Any) -> None:
     live = outcome(LIVE, flow, value)
@@ -78,6 +79,7 @@ def test_all_worlds_agree_about_a_flow(flow: AnyFlow, value: Any) -> None:
     assert live == outcome(QUEUED, flow, value)
 
 
+@pytest.mark.search
 @settings(max_examples=scaled(6))
 @given(flows())
 def test_no_order_of_events_changes_how_a_flow_ends(flow: AnyFlow) -> None:
@@ -203,6 +205,7 @@ LAWS: dict[str, Callable[[AnyFlow, AnyFlow, AnyFlow], Law]] = {
 }
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("law", LAWS)
 @settings(max_examples=scaled(5))
 @given(flows(), flows(), flows(), st.booleans())

@@ -59,7 +59,7 @@ def unfollowed(world: World, flow: AnyFlow, value: Any) -> str:
     return world.run(body)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @in_one_of_each
 @settings(max_examples=scaled(20))
 @given(flow=flows())

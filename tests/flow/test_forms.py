@@ -38,6 +38,7 @@ NAMES = Registry(flows_module)
 SCHEMA: Any = jsonschema.Draft202012Validator(schema(NAMES))
 
 
+@pytest.mark.search
 @given(flows())
 def test_all_three_forms_give_back_an_equal_flow(flow: Flow[Any, Any]) -> None:
     written = to_dict(flow, NAMES)
@@ -72,7 +73,7 @@ def recovering(n: int) -> Flow[Any, Any]:
     return flow
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("make", [chained, nested, recovering])
 def test_deep_flows_are_written_and_read(make: Any) -> None:
     flow = make(scaled(2_000))
@@ -442,7 +443,7 @@ def test_no_dictionary_takes_for_ever_to_read(text: str, problem: str) -> None:
         from_dict(yaml.safe_load(text), NAMES)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_flow_may_have_aliases_or_be_deep() -> None:
     text = "flow: [F, {tap: &a [F, G]}, {tap: *a}]"
     assert from_yaml(text, NAMES) == agent(F).tap(agent(F).flat_map(agent(G))).tap(

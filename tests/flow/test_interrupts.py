@@ -144,7 +144,7 @@ def test_all_ways_together_answer_and_leave_nothing(world: World) -> None:
     assert run(world, everything(), least=3) == f"a(a(('one(x)', {quorum})))"
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "pct", "dpor"])
 def test_no_schedule_leaves_a_task_without_its_end(strategy: Any) -> None:
     def scenario(sim: Simulation) -> None:

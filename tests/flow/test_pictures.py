@@ -27,6 +27,7 @@ from effactor.flow import (
 NAMES = Registry(flows_module)
 
 
+@pytest.mark.search
 @given(flows())
 def test_every_flow_is_drawn_alike_from_all_forms(flow: Flow[Any, Any]) -> None:
     again = from_yaml(to_yaml(flow, NAMES), NAMES)
@@ -95,6 +96,7 @@ def test_labels_cannot_break_out() -> None:
     assert '"];' not in to_mermaid(flow).splitlines()[1][:-2]
 
 
+@pytest.mark.search
 def test_the_rest_of_a_long_flow_is_counted() -> None:
     flow: Flow[Any, Any] = pure(f)
     for _ in range(10_000):
@@ -110,6 +112,7 @@ def _named(name: str) -> Flow[Any, Any]:
     return pure(step)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("number", [14, 5_000])
 def test_a_chain_is_drawn_alike_however_it_nests(number: int) -> None:
     steps = [_named(f"step{n}") for n in range(number)]
@@ -120,6 +123,7 @@ def test_a_chain_is_drawn_alike_however_it_nests(number: int) -> None:
     assert "step13" in to_mermaid(right)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("twice", ["flat_map", "zip", "fallback_to", "tap"])
 def test_a_part_that_stands_in_very_many_places_is_drawn_in_some(twice: str) -> None:
     flow: Any = pure(f)

@@ -70,6 +70,7 @@ def places(data: Any) -> list[tuple[Any, Any]]:
     return [(data, key) for key in keys] + [place for key in keys for place in places(data[key])]
 
 
+@pytest.mark.search
 @given(flows(), st.data())
 def test_a_strange_value_or_key_is_a_bad_flow(flow: Flow[Any, Any], data: st.DataObject) -> None:
     document = to_dict(flow, NAMES)
@@ -82,6 +83,7 @@ def test_a_strange_value_or_key_is_a_bad_flow(flow: Flow[Any, Any], data: st.Dat
         from_dict(document, NAMES)
 
 
+@pytest.mark.search
 @given(flows())
 def test_reading_calls_nothing_that_the_registry_names(flow: Flow[Any, Any]) -> None:
     called: list[Any] = []
@@ -137,6 +139,7 @@ PIECES = (
 )
 
 
+@pytest.mark.search
 @given(flows(), st.data())
 def test_a_strange_piece_in_a_text_is_a_bad_flow(flow: Flow[Any, Any], data: st.DataObject) -> None:
     for write, read in ((to_yaml, from_yaml), (to_json, from_json)):
@@ -188,6 +191,7 @@ def many_circles(n: int) -> Any:
     return {"flow": "F", "flows": {**parts_in_a_row(n)["flows"], f"part{n}": back}}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("document", [wrong_steps, unknown_names, parts_in_a_row, many_circles])
 def test_twice_the_text_is_no_more_than_twice_the_work(document: Callable[[int], Any]) -> None:
     def read(text: str) -> None:
@@ -199,6 +203,7 @@ def test_twice_the_text_is_no_more_than_twice_the_work(document: Callable[[int],
     assert calls_in(lambda: read(twice)) < 2.2 * calls_in(lambda: read(once))
 
 
+@pytest.mark.search
 def test_an_error_is_short_however_much_is_wrong() -> None:
     long = "x" * 10_000
     for document in (

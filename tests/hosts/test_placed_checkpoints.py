@@ -178,6 +178,7 @@ async def keys_of(where: str, dispatcher: str | None, *, is_durable: bool) -> li
     return BANK.keys.copy()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_durable", [True, False])
 @pytest.mark.parametrize("where", ["pool", "below a generated name", "child"])
 @simulated
@@ -186,6 +187,7 @@ async def test_the_keys_are_those_that_the_actor_has_at_home(where: str, is_dura
     assert await keys_of(where, FAR, is_durable=is_durable) == at_home
 
 
+@pytest.mark.search
 @simulated
 async def test_a_codec_that_cannot_travel_fails_only_checkpoints() -> None:
     BANK.reset(go=pay_two)
@@ -210,6 +212,7 @@ class Repeating(Middleware):
         return await checkpoint("all", lambda: next_fn(ctx, message))
 
 
+@pytest.mark.search
 @simulated
 async def test_the_checkpoints_of_middleware_and_of_the_handler_count_together() -> None:
     async def body(actor: object) -> None:
@@ -234,6 +237,7 @@ class Rewriting(Middleware):
         return await next_fn(ctx, "again" if BANK.calls else message)
 
 
+@pytest.mark.search
 @simulated
 async def test_a_message_is_known_as_it_was_sent_whatever_middleware_makes_of_it() -> None:
     BANK.reset(go=pay_two, again=pay_two)
@@ -245,6 +249,7 @@ async def test_a_message_is_known_as_it_was_sent_whatever_middleware_makes_of_it
 # ---------------------------------------------------------------- outcomes
 
 
+@pytest.mark.search
 @simulated
 async def test_a_caught_exception_is_stored_and_the_one_that_ends_the_handler_is_not() -> None:
     async def body(_actor: object) -> object:
@@ -262,6 +267,7 @@ async def test_a_caught_exception_is_stored_and_the_one_that_ends_the_handler_is
     assert BANK.calls == [1]
 
 
+@pytest.mark.search
 @simulated
 async def test_the_handler_gets_an_outcome_as_it_was_stored() -> None:
     async def body(_actor: object) -> object:
@@ -273,6 +279,7 @@ async def test_the_handler_gets_an_outcome_as_it_was_stored() -> None:
         assert await run(system, free_ask(ref, "go")) is None
 
 
+@pytest.mark.search
 @simulated
 async def test_a_stored_outcome_that_cannot_reach_its_host_makes_the_run_stuck() -> None:
     def decode(cents: object) -> Money:
@@ -299,6 +306,7 @@ def raise_unrebuildable() -> None:
     raise Unrebuildable
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("function", "reason"),
     [
@@ -324,6 +332,7 @@ async def test_an_outcome_that_cannot_travel_or_be_stored_makes_the_run_stuck(
     assert BANK.calls == []
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("helper", ["child", "at home", "on another host"])
 @simulated
 async def test_an_ask_from_a_host_passes_the_records_on(helper: str) -> None:
@@ -352,6 +361,7 @@ class Cashier(Teller, persistent="placed cashier", dispatcher=FAR):
         pass
 
 
+@pytest.mark.search
 @simulated
 async def test_a_persistent_actor_cannot_tell_inside_of_a_checkpoint() -> None:
     BANK.reset(go=lambda _: checkpoint("note", virtual(Book, "b").tell, Note("lost")))
@@ -372,6 +382,7 @@ async def pay_slowly(_actor: object) -> None:
         await checkpoint("pay", pay, invoice, 1)
 
 
+@pytest.mark.search
 @simulated
 async def test_no_call_begins_after_the_step_and_the_one_in_flight_is_stored() -> None:
     BANK.reset(go=pay_slowly)
@@ -387,6 +398,7 @@ async def test_no_call_begins_after_the_step_and_the_one_in_flight_is_stored() -
         assert await shop.ref.ask("count") == 3  # it has kept its state
 
 
+@pytest.mark.search
 @simulated
 async def test_a_task_that_outlives_its_handler_begins_no_call() -> None:
     tasks: list[asyncio.Future[Any]] = []
@@ -409,6 +421,7 @@ async def test_a_task_that_outlives_its_handler_begins_no_call() -> None:
     assert isinstance(tasks[1].exception(), AskCancelled)
 
 
+@pytest.mark.search
 @simulated
 async def test_no_call_begins_when_the_link_has_ended_since_the_home_confirmed_it() -> None:
     async def in_a_task(actor: object) -> None:
@@ -431,6 +444,7 @@ async def test_no_call_begins_when_the_link_has_ended_since_the_home_confirmed_i
     assert BANK.calls == []
 
 
+@pytest.mark.search
 @simulated
 async def test_an_outcome_that_has_reached_the_home_is_stored_although_its_host_is_lost() -> None:
     write = SqlCheckpoints.write
@@ -454,7 +468,7 @@ class FarTeller(Teller, dispatcher=FAR):
     pass
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_sweep_finds_no_crash_that_repeats_a_stored_call() -> None:
     def is_paid_once() -> bool:
         return len(set(BANK.keys)) == 2 and len(BANK.calls) <= 3
@@ -485,7 +499,7 @@ def check_only_the_second_was_repeated(log: Path) -> None:
     assert lines[1] == lines[2]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("engine", [ProcessHosts, pytest.param(RayHosts, marks=pytest.mark.ray)])
 async def test_a_killed_host_repeats_only_the_call_in_flight(engine: Any, tmp_path: Path) -> None:
     async with ActorSystem(dispatchers={FAR: engine(1)}) as system:
@@ -532,7 +546,7 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_killed_home_repeats_only_the_call_in_flight(tmp_path: Path) -> None:
     (tmp_path / "script.py").write_text(SCRIPT)
     command = [sys.executable, "script.py"]

@@ -12,7 +12,7 @@ import pytest
 
 from effactor.interpreters import ProcessHosts
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 ACTORS = """
 import asyncio, os, signal, sys

@@ -23,7 +23,7 @@ from effactor.interpreters import RayHosts
 
 ROOT = Path(__file__).parents[2]
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 def ray() -> Any:

@@ -33,6 +33,7 @@ def test_a_crash_or_restart_of_a_placed_actor_ends_its_host(fault: str) -> None:
     assert passes(scenario) == ([6, 1] if fault == "crash" else [1, 6, 1])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("actor", [Counter, pool(Counter, 2)], ids=["one", "pool"])
 def test_wherever_a_host_ends_each_ask_ends_and_one_at_most_is_lost(actor: Any) -> None:
     lost: set[int] = set()
@@ -56,6 +57,7 @@ def test_wherever_a_host_ends_each_ask_ends_and_one_at_most_is_lost(actor: Any) 
     assert lost == {0, 1}
 
 
+@pytest.mark.search
 def test_a_search_finds_that_state_does_not_survive_a_restart() -> None:
     async def scenario(sim: Simulation) -> None:
         ref = await sim.system.spawn(Counter, "a", dispatcher="process")
@@ -69,6 +71,7 @@ def test_a_search_finds_that_state_does_not_survive_a_restart() -> None:
     assert not explore(scenario, schedules=200, faults=Faults(restart=True)).ok
 
 
+@pytest.mark.search
 def test_faults_of_messages_act_at_home_only() -> None:
     totals: set[int] = set()
 

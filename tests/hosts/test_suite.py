@@ -112,6 +112,7 @@ async def test_a_program_places_an_actor_which_keeps_the_name_of_its_class(
     assert await ref.ask(Add(0)) == 3
 
 
+@pytest.mark.search
 @on_hosts
 async def test_messages_are_handled_once_and_in_order(system: ActorSystem) -> None:
     ref, _ = await placed(system)
@@ -120,6 +121,7 @@ async def test_messages_are_handled_once_and_in_order(system: ActorSystem) -> No
     assert await ref.ask(Do(lambda actor: actor.seen)) == list(range(100))
 
 
+@pytest.mark.search
 @on_hosts
 async def test_a_declared_failure_keeps_the_state_and_a_defect_restarts(
     system: ActorSystem,
@@ -170,6 +172,7 @@ async def test_priorities_and_the_bound_of_the_mailbox_hold(system: ActorSystem)
     assert lines == ["blocks", "unblocked"]
 
 
+@pytest.mark.search
 @on_hosts
 async def test_the_handler_sees_the_envelope(system: ActorSystem) -> None:
     ref, _ = await placed(system)
@@ -185,6 +188,7 @@ async def test_the_handler_sees_the_envelope(system: ActorSystem) -> None:
     assert seen == ("a", "b", {"c": 1}, 100, home)
 
 
+@pytest.mark.search
 @on_hosts
 async def test_the_asks_of_the_handler_inherit_deadline_and_sender(system: ActorSystem) -> None:
     ref, _ = await placed(system)
@@ -331,6 +335,7 @@ async def test_snapshots_reach_the_object(system: ActorSystem) -> None:
     assert await system.save_state() == {"/placed": 5}
 
 
+@pytest.mark.search
 @on_hosts
 async def test_topics_are_those_of_the_home(system: ActorSystem) -> None:
     log, lines = await logged(system)
@@ -343,6 +348,7 @@ async def test_topics_are_those_of_the_home(system: ActorSystem) -> None:
     assert sorted(lines) == ["/far read it", "/near read it", "/parent/child read it"]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("timer", ["schedule_once", "every"])
 def test_the_failure_of_a_timers_message_goes_to_the_supervisor(engine: Any, timer: str) -> None:
     async def body(system: ActorSystem) -> None:
@@ -353,6 +359,7 @@ def test_the_failure_of_a_timers_message_goes_to_the_supervisor(engine: Any, tim
     engine(body)
 
 
+@pytest.mark.search
 @on_hosts
 async def test_what_a_child_escalates_goes_to_the_supervisor(system: ActorSystem) -> None:
     top = await system.spawn(partial(Supervisor, Directive.STOP))
@@ -365,6 +372,7 @@ async def test_what_a_child_escalates_goes_to_the_supervisor(system: ActorSystem
         await ref.ask(Add(1))
 
 
+@pytest.mark.search
 @on_hosts
 async def test_large_buffers_arrive_in_order_with_their_types(system: ActorSystem) -> None:
     ref, _ = await placed(system, reentrant=True)
@@ -586,6 +594,7 @@ async def test_options_of_a_class_that_a_lambda_hides_are_an_error(system: Actor
 # ------------------------------------------------------------ a lost host
 
 
+@pytest.mark.search
 @on_hosts
 async def test_a_killed_host_loses_the_running_ask_and_the_state_but_no_messages(
     system: ActorSystem,
@@ -622,6 +631,7 @@ async def test_the_calls_that_a_link_serves_are_interrupted_when_it_ends(
     assert lines == ["blocks", "unblocked"]
 
 
+@pytest.mark.search
 @on_hosts
 async def test_the_supervisors_of_the_idle_actors_of_a_killed_host_decide(
     system: ActorSystem,

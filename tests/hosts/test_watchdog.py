@@ -22,8 +22,8 @@ from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 ENGINES = [
-    pytest.param(ProcessHosts, marks=pytest.mark.slow, id="process"),
-    pytest.param(RayHosts, marks=[pytest.mark.slow, pytest.mark.ray], id="ray"),
+    pytest.param(ProcessHosts, marks=pytest.mark.process, id="process"),
+    pytest.param(RayHosts, marks=[pytest.mark.process, pytest.mark.ray], id="ray"),
 ]
 
 
@@ -306,7 +306,7 @@ async def test_a_host_that_holds_its_gil_is_replaced_after_stop_now(engine: Any)
         await until(lambda: not os.path.exists(f"/proc/{pid}"))  # noqa: PTH110
 
 
-@pytest.mark.slow
+@pytest.mark.process
 async def test_a_blocked_host_gets_no_spawn_and_is_not_killed_for_the_stop_of_an_idle_actor(
     tmp_path: Path,
 ) -> None:
@@ -331,7 +331,7 @@ async def test_a_blocked_host_gets_no_spawn_and_is_not_killed_for_the_stop_of_an
         await system.shutdown(timeout=0)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 async def test_stop_now_ends_an_actor_whose_child_blocks_its_host(tmp_path: Path) -> None:
     system = ActorSystem(dispatchers={"process": ProcessHosts(1, grace_period=0.2)})
     try:

@@ -12,6 +12,8 @@ import pytest
 from effactor import Actor, ActorRef, ActorSystem, Message, handler
 from effactor.agents import AgentActor, AgentSystem, Task
 
+pytestmark = pytest.mark.search
+
 DEPTH = 200
 
 

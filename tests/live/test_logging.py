@@ -45,6 +45,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.process
 def test_whoever_sets_no_logging_up_sees_failures_and_lost_messages_on_stderr() -> None:
     command = [sys.executable, "-c", PROGRAM]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -146,6 +147,7 @@ class Scanner(Actor[Any]):
         raise ValueError("no image")
 
 
+@pytest.mark.search
 def test_no_log_line_holds_a_whole_message_or_what_its_class_hides(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

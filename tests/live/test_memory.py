@@ -135,6 +135,7 @@ ENDS = [
 ]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("ask", ENDS)
 @pytest.mark.parametrize(
     ("actor", "options"),
@@ -166,6 +167,7 @@ def test_asks_whose_askers_have_left_are_not_kept(ask: Any, actor: Any, options:
     run(main())
 
 
+@pytest.mark.search
 def test_asks_that_came_before_their_actor_hung_are_not_kept_either() -> None:
     async def main() -> None:
         frames = Frames()
@@ -181,6 +183,7 @@ def test_asks_that_came_before_their_actor_hung_are_not_kept_either() -> None:
     run(main())
 
 
+@pytest.mark.search
 def test_a_virtual_actor_that_hangs_in_its_start_keeps_no_asks_that_ended() -> None:
     class Starts(Hangs):
         async def on_started(self) -> None:
@@ -247,6 +250,7 @@ def test_dead_letters_are_kept_up_to_a_number_and_a_size() -> None:
     run(main())
 
 
+@pytest.mark.search
 def test_a_loop_that_tells_lets_others_run() -> None:
     async def main() -> None:
         async with ActorSystem() as system:

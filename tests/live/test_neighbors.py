@@ -77,7 +77,7 @@ async def lines_among(operation: Operation, size: int) -> float:
         await scene.end()
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("operation", OPERATIONS, ids=lambda operation: operation.prepare.__name__)
 def test_an_operation_runs_no_more_lines_among_ten_times_the_neighbors(
     operation: Operation, caplog: pytest.LogCaptureFixture
@@ -198,6 +198,7 @@ def test_rest_for_one_does_not_visit_the_children_before_the_failed_one() -> Non
     assert RestForOneStrategy().affected("failed", children) == ["failed", "last"]
 
 
+@pytest.mark.search
 def test_the_end_of_a_handler_does_not_visit_the_routees_that_have_ended() -> None:
     async def lines_for_each(handlers: int) -> float:
         scene = Scene(handlers, None)

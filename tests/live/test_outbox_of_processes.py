@@ -15,7 +15,7 @@ from waiting import until
 from effactor import ActorSystem, virtual
 from effactor_interpreters.runtime.outbox import courier
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 @pytest.fixture(params=["sqlite", "postgres"])

@@ -42,6 +42,7 @@ async def test_sqlite_knows_who_is_active_until_they_have_stopped(tmp_path: Path
     store.close()
 
 
+@pytest.mark.process
 async def test_ids_of_a_process_that_died_are_known_to_the_next(tmp_path: Path) -> None:
     path = tmp_path / "ids.db"
     program = """

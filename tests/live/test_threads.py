@@ -276,6 +276,7 @@ def test_w15_threads_and_other_loops_tell_and_ask() -> None:
     assert run(body) == ("asked", ValueError, "other loop")
 
 
+@pytest.mark.search
 def test_many_producers_lose_nothing_and_each_keeps_its_order() -> None:
     producers = 8
     messages = 500

@@ -133,7 +133,7 @@ async def test_systems_share_a_provider_and_nothing_is_left_of_one_that_has_ende
     assert left() is None
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
     script = """if True:
         import asyncio, sys
@@ -167,7 +167,7 @@ def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
 
 
 @pytest.fixture(
-    params=["memory", *(pytest.param(it, marks=pytest.mark.slow) for it in ("redis", "kafka"))]
+    params=["memory", *(pytest.param(it, marks=pytest.mark.process) for it in ("redis", "kafka"))]
 )
 def broker(request: pytest.FixtureRequest) -> Any:
     if request.param == "redis":
@@ -246,7 +246,7 @@ def approval() -> Do[None, Any]:
         yield from fail("refused")
 
 
-@pytest.fixture(params=["sqlite", pytest.param("temporal", marks=pytest.mark.slow)])
+@pytest.fixture(params=["sqlite", pytest.param("temporal", marks=pytest.mark.process)])
 def where(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
     is_file = request.param == "sqlite"
     return tmp_path / "runs.db" if is_file else request.getfixturevalue("temporal_server").new_url()

@@ -79,6 +79,7 @@ def checkout() -> Do[Any, Any]:
     return [of_step, of_handler]
 
 
+@pytest.mark.process
 async def test_a_handler_has_the_request_of_its_sender(reported_users: list[str | None]) -> None:
     async with ActorSystem(propagate=True) as system:
         cart = await as_user("spawner", lambda: system.spawn(Cart))
@@ -88,6 +89,7 @@ async def test_a_handler_has_the_request_of_its_sender(reported_users: list[str 
     assert reported_users == ["ada", "bob", None]
 
 
+@pytest.mark.process
 async def test_without_propagate_a_handler_has_no_request(reported_users: list[str | None]) -> None:
     async with ActorSystem() as system:
         cart = await as_user("spawner", lambda: system.spawn(Cart))
@@ -95,6 +97,7 @@ async def test_without_propagate_a_handler_has_no_request(reported_users: list[s
     assert reported_users == [None]
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("is_traced", [False, True])
 async def test_steps_have_the_request_that_started_their_run(
     reported_users: list[str | None], tmp_path: Path, is_traced: bool

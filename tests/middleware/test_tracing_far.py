@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from opentelemetry.sdk.trace import ReadableSpan
     from redis_servers import RedisServer
 
-BROKERS = ["memory", *(pytest.param(it, marks=pytest.mark.slow) for it in ("redis", "kafka"))]
+BROKERS = ["memory", *(pytest.param(it, marks=pytest.mark.process) for it in ("redis", "kafka"))]
 
 
 @pytest.fixture(params=BROKERS)
@@ -230,7 +230,7 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_trace_goes_to_a_host_and_back(tmp_path: Path) -> None:
     script = tmp_path / "script.py"
     script.write_text(HOSTED)
@@ -265,7 +265,7 @@ def checkout() -> Do[Any]:
     return request, (yield from gather([free_call(charge)]).named("after"))
 
 
-@pytest.mark.parametrize("engine", ["sqlite", pytest.param("temporal", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("engine", ["sqlite", pytest.param("temporal", marks=pytest.mark.process)])
 async def test_a_resumed_run_continues_its_trace_and_its_replay_makes_no_spans(
     engine: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
     from pathlib import Path
 
-DATABASES = ["sqlite", pytest.param("postgres", marks=pytest.mark.slow)]
+DATABASES = ["sqlite", pytest.param("postgres", marks=pytest.mark.process)]
 
 
 @pytest.fixture(params=DATABASES)

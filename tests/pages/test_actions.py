@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from effactor import Program
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 
 @pytest.fixture

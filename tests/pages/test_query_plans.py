@@ -17,7 +17,7 @@ from effactor_interpreters.storage.transactions import Statement, Transaction, e
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 VIEWS = (
     "./?state=failed&program=buy",

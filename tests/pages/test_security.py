@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     import httpx
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 SECRET = "4242424242424242"  # noqa: S105
 ACTIONS = ("signal", "cancel", "restart", "restart-all")

@@ -138,7 +138,7 @@ def test_a_row_has_its_beginning_also_if_that_is_on_an_earlier_page(
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_notebook_gets_the_timeline() -> None:
     formatter: Any = DisplayFormatter()
     picture = formatter.format(history_of(order()))[0]["text/html"]

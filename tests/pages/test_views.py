@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     import httpx
     from postgres_node import PostgresNode
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 VIEWS = ("./", "run?id=t-101", "restart?id=t-101", "actors", "limits", "replicas")
 

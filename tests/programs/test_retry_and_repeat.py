@@ -332,6 +332,7 @@ def test_effects_inside_are_answered_by_the_handler_outside(world: World) -> Non
     assert run(world, handle(Draw)(lambda _: drawn.pop(0))(value)) == 3
 
 
+@pytest.mark.search
 def test_thousands_of_rounds(world: World) -> None:
     left = iter(range(20_000))
     value = free_call(next, left, None).repeat(spaced(0).while_(lambda n: n is not None))
@@ -397,7 +398,7 @@ def test_a_clock_that_is_set_back_stops_no_schedule() -> None:
     assert log == [10] * 6
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_thousands_of_rounds_leave_nothing_behind() -> None:
     day = datetime(2000, 1, 1, tzinfo=UTC)
     handlers: dict[type[Any], Callable[[Any], Any]] = {

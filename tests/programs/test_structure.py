@@ -91,7 +91,7 @@ def nested(n: int) -> Program[Any]:
     return value
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("make", [left, right, nested])
 def test_deep_programs_need_no_recursion(make: Any) -> None:
     one = make(DEEP)
@@ -299,6 +299,7 @@ def test_an_unknown_name_is_an_attribute_error() -> None:
         _ = effactor.nonsense  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType, reportUnknownVariableType]
 
 
+@pytest.mark.process
 def test_the_facade_loads_only_what_is_asked_for() -> None:
     script = (
         "import sys; import effactor; "
@@ -314,6 +315,7 @@ def test_the_facade_loads_only_what_is_asked_for() -> None:
     assert done.stdout.startswith("Simulation ActorSystem")
 
 
+@pytest.mark.process
 def test_a_system_without_redis_loads_nothing_of_it() -> None:
     script = """
 import asyncio, sys

@@ -35,7 +35,7 @@ LIVE, SIMULATED = ONE_OF_EACH
 
 @pytest.fixture(
     params=[
-        pytest.param((LIVE, _over_server), marks=pytest.mark.slow),
+        pytest.param((LIVE, _over_server), marks=pytest.mark.process),
         (LIVE, _over_model),
         (SIMULATED, _over_model),
     ],

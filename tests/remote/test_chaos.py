@@ -45,7 +45,7 @@ from waiting import block_until
 
 from effactor import ActorSystem
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 HANG: Final = 45.0
 """Seconds after which something hangs. It takes a few, and an ask times out after 60."""

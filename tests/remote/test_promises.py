@@ -67,6 +67,7 @@ def publish(url: str, *some: int) -> None:
     asyncio.run(main())
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("kind", ["mailbox", "group"])
 def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kind: str) -> None:
     with worker(server.url, kind, "first") as lines:
@@ -85,6 +86,7 @@ def test_what_a_killed_process_was_handling_comes_again(server: RedisServer, kin
     assert [line for line in second if line.startswith("ends")][-2:] == ["ends 2", "ends 3"]
 
 
+@pytest.mark.process
 def test_a_subscriber_without_a_group_misses_what_is_published_while_it_is_dead(
     server: RedisServer,
 ) -> None:
@@ -97,6 +99,7 @@ def test_a_subscriber_without_a_group_misses_what_is_published_while_it_is_dead(
         assert [line.split()[1] for line in before + until(lines, "ends 3")] == ["3", "3"]
 
 
+@pytest.mark.process
 async def test_a_tell_to_a_killed_process_is_a_dead_letter(server: RedisServer) -> None:
     with worker(server.url, "plain", "first") as lines:
         until(lines, "ready")
@@ -105,6 +108,7 @@ async def test_a_tell_to_a_killed_process_is_a_dead_letter(server: RedisServer) 
     assert [dead_letter.message for dead_letter in system.dead_letters] == [1]
 
 
+@pytest.mark.process
 async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
     async with ActorSystem(broker=RedisBroker(server.url, session_timeout=2)) as system:
         with worker(server.url, "plain", "first") as lines:
@@ -117,6 +121,7 @@ async def test_an_ask_of_a_killed_process_is_lost(server: RedisServer) -> None:
             await asked
 
 
+@pytest.mark.process
 async def test_a_virtual_actor_of_a_killed_process_starts_elsewhere(server: RedisServer) -> None:
     broker = RedisBroker(server.url, session_timeout=2)
     async with ActorSystem("workers", broker=broker) as system:
@@ -152,6 +157,7 @@ class Gated(Actor[int]):
 KINDS = ["plain", "mailbox", "topic", "group"]
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("kind", KINDS)
 async def test_what_a_killed_sender_has_sent_is_handled(server: RedisServer, kind: str) -> None:
     async with ActorSystem("workers", broker=RedisBroker(server.url)) as system:
@@ -199,6 +205,7 @@ def test_a_server_that_restarts_loses_stored_messages_only_with_its_data(
     assert handled == ([1, 2, 3] if keeps_data or kind in {"plain", "topic"} else [1, 3])
 
 
+@pytest.mark.process
 @pytest.mark.parametrize("kind", ["ask", "mailbox"])
 def test_messages_wait_while_the_server_is_gone(server: RedisServer, kind: str) -> None:
     async def main() -> Any:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from remote.conftest import Connect, Run
 
-pytestmark = pytest.mark.slow  # asyncpg is not in the dependency group `test`
+pytestmark = pytest.mark.process  # asyncpg is not in the dependency group `test`
 
 T = TypeVar("T")
 

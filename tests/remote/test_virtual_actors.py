@@ -370,6 +370,7 @@ async def test_after_a_failover_only_one_instance_is_left(
             assert await here.ask(Cart, "ada", "c") == ["b", "c"]
 
 
+@pytest.mark.process
 async def test_the_version_of_a_persistent_actor_refuses_a_process_that_was_paused(
     redis_server: RedisServer, tmp_path: Path
 ) -> None:
@@ -435,6 +436,7 @@ def test_it_needs_a_broker_that_reaches_other_processes(world: World) -> None:
         world.run(scenario)
 
 
+@pytest.mark.process
 def test_a_script_names_its_actors_as_those_who_import_it_do(tmp_path: Path) -> None:
     (tmp_path / "carts.py").write_text("""
 from effactor import Actor

@@ -409,6 +409,7 @@ class FreeForwarder(Actor[Forward]):
 FORWARDERS = [Forwarder, FreeForwarder]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("forwarder", FORWARDERS)
 async def test_a_long_chain_of_asks_does_not_overflow_the_stack(
     system: ActorSystem, forwarder: Any

@@ -1270,6 +1270,7 @@ def test_a_handler_that_ends_during_a_stop_does_not_look_at_all_others() -> None
 # ------------------------------------------------------------ in every order
 
 
+@pytest.mark.search
 def test_a_crash_ends_every_ask_and_runs_no_finally() -> None:
     async def crashing(sim: Simulation) -> None:
         log = Log()
@@ -1287,6 +1288,7 @@ def test_a_crash_ends_every_ask_and_runs_no_finally() -> None:
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 
+@pytest.mark.search
 def test_in_every_order_no_message_is_lost_and_no_more_than_n_are_handled_at_once() -> None:
     async def scenario(sim: Simulation) -> None:
         log = Log()
@@ -1308,7 +1310,7 @@ def test_in_every_order_no_message_is_lost_and_no_more_than_n_are_handled_at_onc
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_in_every_order_stops_restarts_and_self_asks_come_to_an_end() -> None:
     @program
     def asking(hub: Hub) -> Do[Any, AskFailed]:

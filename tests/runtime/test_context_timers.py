@@ -292,7 +292,7 @@ def test_a_crash_ends_the_timers_of_its_actor() -> None:
     assert log == []
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_one_tick_at_most_waits_whatever_the_order() -> None:
     async def scenario(sim: Simulation) -> None:
         log.clear()

@@ -53,7 +53,7 @@ NAMES = "abcd"
 paths = st.lists(st.text(NAMES, min_size=1, max_size=5).map(tuple), min_size=1, max_size=4)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @given(paths, st.booleans())
 @settings(max_examples=scaled(6))
 def test_every_run_ends_in_every_order(trips: list[tuple[str, ...]], free: bool) -> None:

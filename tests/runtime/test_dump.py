@@ -214,7 +214,7 @@ def test_a_dump_does_not_change_a_simulation() -> None:
     assert len({simulate(partial(scenario, dumps=dumps)).digest for dumps in (False, True)}) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.search
 async def test_the_length_does_not_grow_with_the_number_of_actors() -> None:
     async with ActorSystem() as system:
         refs = [await system.spawn(Locked) for _ in range(100_000)]

@@ -370,6 +370,7 @@ async def test_programs_of_any_system_reach_a_started_instance(system: ActorSyst
     await ref.stop()
 
 
+@pytest.mark.search
 async def test_a_started_instance_is_asked_by_a_long_chain_of_others(world: World) -> None:
     class Link(Actor[int]):
         def __init__(self, following: ActorRef[int] | None) -> None:

@@ -260,6 +260,7 @@ def test_branches_are_decided_by_replies_and_not_by_ends(world: World) -> None:
     assert some == ([4] * 4, 13)
 
 
+@pytest.mark.search
 def test_many_that_wait_for_nothing_answer_in_order(world: World) -> None:
     async def main(system: ActorSystem) -> Any:
         return await seconds_of(system, gather([free_ask(Quick, Work(n)) for n in range(300)]))
@@ -432,6 +433,7 @@ class Adder(Actor[Add]):
         )
 
 
+@pytest.mark.search
 def test_dpor_finds_all_that_two_at_once_may_do() -> None:
     seen: set[int] = set()
 

@@ -541,6 +541,7 @@ async def test_beginning_to_listen_inside_of_a_batch_loses_and_reorders_nothing(
     assert log == list(range(11))
 
 
+@pytest.mark.search
 def test_beginning_to_listen_is_harmless_in_every_order() -> None:
     async def scenario(sim: Simulation) -> None:
         log: list[Any] = []

@@ -55,6 +55,8 @@ if TYPE_CHECKING:
     from effactor import ActorSystem
     from effactor.interpreters import Simulation
 
+pytestmark = pytest.mark.search
+
 
 class Empty(Exception):
     """Declared by Take."""
@@ -286,7 +288,6 @@ async def effects_of(system: ActorSystem, value: Program[Any, Any]) -> Any:
     return outcome, states, dead_letters
 
 
-@pytest.mark.slow
 @settings(max_examples=scaled(5))
 @given(programs | sequential, st.integers(0, 1000))
 def test_live_and_simulated_give_equal_answers_and_states(

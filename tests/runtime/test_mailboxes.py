@@ -326,6 +326,7 @@ async def test_a_sender_that_gave_up_leaves_neither_a_message_nor_a_slot(
     assert not system.dead_letters
 
 
+@pytest.mark.search
 async def test_senders_that_give_up_again_and_again_do_not_pile_up(system: ActorSystem) -> None:
     ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
     first = await busy_for(ref, 1000.0)
@@ -1142,6 +1143,7 @@ def test_items_may_arrive_on_another_thread() -> None:
     live(body)
 
 
+@pytest.mark.search
 def test_idle_actors_with_threaded_mailboxes_own_no_threads() -> None:
     """W16: in the original each mailbox holds a thread, and 40 of them starve the others."""
 

@@ -585,7 +585,7 @@ class SlowStart(Quick):
         await asyncio.sleep(1)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("how", ["sequence", "race", "ask"])
 def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply(how: str) -> None:
     async def scenario(sim: Simulation) -> None:
@@ -613,6 +613,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
     assert verdict.ok, verdict
 
 
+@pytest.mark.search
 def test_a_crash_in_the_middle_leaves_nothing() -> None:
     def scenario(sim: Simulation) -> None:
         boss = sim.spawn(Orchestrator, "boss")

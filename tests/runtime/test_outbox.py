@@ -338,7 +338,7 @@ def pay_bob() -> Do[None, Any]:
     yield from free_sleep(1)  # so that the process can also die during the deliveries
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_after_a_crash_at_any_point_each_credit_is_booked_once_and_in_order() -> None:
     async def check(system: ActorSystem) -> None:
         await asyncio.sleep(60)
@@ -383,7 +383,7 @@ def hold() -> Do[None, Any]:
     yield from free_ask(SEAT, "hold")
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_reminder_does_not_overtake_the_state_that_it_is_about() -> None:
     """If it did, it would find the seat free after a crash, and the seat would stay held."""
 
@@ -444,6 +444,7 @@ async def test_a_handler_in_a_thread_sends_only_with_its_commit(
     assert got == ["stored"]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("when", ["before it is entered", "after it was left"])
 @simulated
 async def test_a_start_is_stored_also_while_the_durable_is_not_open(when: str) -> None:
@@ -509,6 +510,7 @@ async def test_a_failing_entry_holds_back_its_channel_until_it_is_set_aside(
     assert counts == {"waiting": 0, "set_aside": 1}
 
 
+@pytest.mark.search
 @simulated
 async def test_the_attempts_of_all_processes_count_together() -> None:
     """Else an entry that stops its receiver would do so in each new process, for ever."""
@@ -543,6 +545,7 @@ class Declinable(Message[None, DeclinedError]):
     pass
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("error", [StoreFailed(BANK, "it is away"), ConnectionError()])
 @simulated
 async def test_an_outage_sets_nothing_aside_and_the_pauses_grow(error: Exception) -> None:
@@ -562,6 +565,7 @@ async def test_an_outage_sets_nothing_aside_and_the_pauses_grow(error: Exception
     assert got == [*["a"] * 21, "b"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_full_mailbox_loses_nothing() -> None:
     async with ActorSystem(store=BANK) as system:
@@ -620,6 +624,7 @@ async def test_entries_wait_for_a_process_that_has_their_receiver(
     assert got == ["a", "b"]
 
 
+@pytest.mark.search
 @simulated
 async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() -> None:
     server = RedisModel()
@@ -636,6 +641,7 @@ async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() ->
     assert got == ["a"]
 
 
+@pytest.mark.search
 @simulated
 async def test_a_message_for_another_process_waits_until_that_is_there() -> None:
     server = RedisModel()
@@ -757,6 +763,7 @@ def test_a_holder_that_was_replaced_gets_no_more_entries_and_sets_none_aside(
     asyncio.run(main())
 
 
+@pytest.mark.search
 @simulated
 async def test_a_living_process_keeps_its_channel_and_reports_a_delivery_that_hangs(
     caplog: pytest.LogCaptureFixture,

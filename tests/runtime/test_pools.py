@@ -588,6 +588,7 @@ def test_a_pool_s_workers_do_not_overlap_with_themselves(how: dict[str, Any]) ->
     asyncio.run(main())
 
 
+@pytest.mark.search
 def test_in_every_order_a_pool_loses_nothing() -> None:
     async def scenario(sim: Simulation) -> None:
         log = Log()
@@ -604,6 +605,7 @@ def test_in_every_order_a_pool_loses_nothing() -> None:
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 
+@pytest.mark.search
 def test_in_every_order_a_crash_of_a_worker_or_the_pool_completes_every_ask() -> None:
     async def scenario(sim: Simulation, whole: bool) -> None:
         log = Log()

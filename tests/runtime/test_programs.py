@@ -87,6 +87,7 @@ def chain(first: Program[int, Any], *, nested: str) -> Program[int, Any]:
     return first.flatMap(on(STEPS))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("nested", ["left", "right"])
 def test_w08_a_chain_of_any_length_and_shape_ends(world: World, nested: str) -> None:
     async def body(system: ActorSystem) -> Any:
@@ -136,6 +137,7 @@ def test_w24_a_thread_waits_for_what_the_loop_answers() -> None:
     assert answers == [1, 2]
 
 
+@pytest.mark.search
 def test_w25_a_reply_that_meets_a_cancellation_from_another_thread_is_no_error() -> None:
     """Live only: no other thread may enter a simulation."""
     outcomes: set[str] = set()

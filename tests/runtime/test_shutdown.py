@@ -763,6 +763,7 @@ async def test_after_it_tells_are_dead_letters_and_asks_fail_at_once(system: Act
 # ---------------------------------------------------------------- every interleaving
 
 
+@pytest.mark.search
 def test_a_drain_loses_nothing_and_always_ends() -> None:
     class Node(Actor):
         handled = 0
@@ -790,6 +791,7 @@ def test_a_drain_loses_nothing_and_always_ends() -> None:
     assert verdict.ok, verdict.failure
 
 
+@pytest.mark.search
 def test_a_shutdown_in_the_middle_answers_every_ask() -> None:
     async def scenario(sim: Simulation) -> None:
         log.clear()

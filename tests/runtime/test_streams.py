@@ -296,6 +296,7 @@ async def test_a_graceful_stop_lets_the_stream_end_first(system: ActorSystem) ->
     await ref.join()
 
 
+@pytest.mark.search
 def test_a_crash_ends_the_stream() -> None:
     async def scenario(sim: Simulation) -> None:
         ref, actor = await counter(sim.system)
@@ -676,6 +677,7 @@ async def test_the_stop_of_its_asker_stops_the_handler(system: ActorSystem) -> N
     await _is_left(ref, actor)
 
 
+@pytest.mark.search
 def test_the_crash_of_its_asker_stops_the_handler() -> None:
     class Asker(Actor[str]):
         def __init__(self, ref: ActorRef[Count | Ping]) -> None:
@@ -1466,6 +1468,7 @@ async def test_readers_that_gave_up_are_forgotten_while_nothing_comes(system: Ac
     assert waiting < 40
 
 
+@pytest.mark.search
 def test_a_lost_item_is_a_lost_reply() -> None:
     async def scenario(sim: Simulation) -> list[str]:
         ref = await sim.system.spawn(Slow)

@@ -1439,7 +1439,7 @@ STRATEGIES: list[SupervisorStrategy] = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("keeps", [False, True])
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
@@ -1487,6 +1487,7 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 
+@pytest.mark.search
 def test_messages_do_not_overtake_each_other_in_a_restart() -> None:
     class Slow(Child):
         seen: ClassVar[list[int]] = []

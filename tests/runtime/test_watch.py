@@ -435,6 +435,7 @@ def test_the_name_is_free_when_the_end_is_heard_and_the_message_can_be_set_aside
     assert heard == ["m", "m"]
 
 
+@pytest.mark.search
 def test_messages_sent_before_the_end_are_handled_before_it_is_heard() -> None:
     class Last(Actor):
         async def on_receive(self, message: Any) -> None:

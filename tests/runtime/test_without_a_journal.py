@@ -106,6 +106,7 @@ def test_a_scenario_sends_signals_now_or_later() -> None:
     assert "signal 'approved'" in run.trace.to_mermaid()
 
 
+@pytest.mark.search
 def test_exploring_finds_both_orders_of_two_senders() -> None:
     seen: set[int] = set()
 

@@ -99,12 +99,14 @@ circumstances = st.builds(
 )
 
 
+@pytest.mark.search
 @given(schedules, schedules, circumstances)
 def test_both_and_either_are_commutative(a: Any, b: Any, world: Circumstances) -> None:
     assert world.delays_of(a & b) == world.delays_of(b & a)
     assert world.delays_of(a | b) == world.delays_of(b | a)
 
 
+@pytest.mark.search
 @given(schedules, schedules, schedules, circumstances)
 def test_both_either_and_then_are_associative(a: Any, b: Any, c: Any, world: Circumstances) -> None:
     assert world.delays_of((a & b) & c) == world.delays_of(a & (b & c))
@@ -118,6 +120,7 @@ def test_both_and_either_are_idempotent_even_with_jitter(a: Any, world: Circumst
     assert world.delays_of(a | a) == world.delays_of(a)
 
 
+@pytest.mark.search
 @given(schedules, circumstances)
 def test_what_never_recurs_ends_both_and_is_neutral_in_the_others(
     a: Any, world: Circumstances
@@ -143,6 +146,7 @@ def test_counts_combine_as_their_minimum_maximum_and_sum(
     assert world.delays_of(recurs(a).then(recurs(b))) == world.delays_of(recurs(a + b))
 
 
+@pytest.mark.search
 @given(schedules, circumstances)
 def test_a_limit_changes_nothing_before_it(a: Any, world: Circumstances) -> None:
     whole = world.delays_of(a)
@@ -152,6 +156,7 @@ def test_a_limit_changes_nothing_before_it(a: Any, world: Circumstances) -> None
     assert len(world.delays_of(a & recurs(3))) == min(3, len(whole))
 
 
+@pytest.mark.search
 @given(schedules, seconds, circumstances)
 def test_nothing_begins_later_than_the_limit(a: Any, limit: float, world: Circumstances) -> None:
     elapsed = world.durations[0]
@@ -160,6 +165,7 @@ def test_nothing_begins_later_than_the_limit(a: Any, limit: float, world: Circum
         elapsed += delay + duration
 
 
+@pytest.mark.search
 @given(schedules, circumstances)
 def test_a_schedule_that_needs_no_time_or_chance_does_not_look_at_it(
     a: Any, world: Circumstances
@@ -176,6 +182,7 @@ def test_a_schedule_that_needs_no_time_or_chance_does_not_look_at_it(
         assert world.delays_of(a) == other.delays_of(a)
 
 
+@pytest.mark.search
 @given(schedules, circumstances)
 def test_a_schedule_is_never_used_up(a: Any, world: Circumstances) -> None:
     assert world.delays_of(a) == world.delays_of(a)
@@ -219,6 +226,7 @@ class Clock:
         return next(self.inputs)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("retried", [True, False])
 @given(a=schedules, world=circumstances)
 def test_what_is_listed_is_what_is_waited(retried: bool, a: Any, world: Circumstances) -> None:

@@ -53,7 +53,7 @@ def test_an_agent_adds_numbers_for_whoever_asks(
     assert capsys.readouterr().out == "8\n"
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("server", ["redis_server", "kafka_server"])
 async def test_an_agent_adds_numbers_for_another_process(
     server: str,

@@ -23,7 +23,7 @@ from effactor.interpreters import explore, replay, simulate
 
 
 def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:
-    marks = {bug.name: pytest.mark.redis_model for bug in processes.BUGS}
+    marks = {bug.name: pytest.mark.campaign for bug in processes.BUGS}
     cases = [pytest.param(bug, id=bug.name, marks=marks.get(bug.name, ())) for bug in bugs]
     return pytest.mark.parametrize("bug", cases)
 
@@ -31,6 +31,7 @@ def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:
 each = each_of(BUGS)
 
 
+@pytest.mark.search
 @each
 def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
     failure = explore(bug.scenario, 2000, **bug.conditions).failure
@@ -43,7 +44,7 @@ def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
     assert str(first.error) == str(failure.error)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @each
 def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
     # Level by level, from the default order: the first failure has the fewest deviations.
@@ -57,7 +58,7 @@ def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
         assert len(verdict.failure.deviations) == bug.depth
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @each
 def test_the_twin_passes(bug: Bug) -> None:
     verdict = explore(bug.fixed, scaled(10), **bug.twin_conditions)
@@ -70,6 +71,7 @@ def test_a_bug_that_has_a_larger_max_delay_needs_it(bug: Bug) -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 @each_of(bug for bug in BUGS if bug.faults)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
     verdict = explore(bug.scenario, scaled(60), max_delay=bug.twin_conditions["max_delay"])
@@ -101,7 +103,7 @@ def test_there_are_enough_of_all_kinds_and_faults() -> None:
     assert kinds == {"crash", "restart", "drop", "duplicate", "reorder", "partition"}
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> None:
     programs = ["--only", "lost_update", "--only", "write_behind"]
     arguments = ["--seeds", "2", "--jobs", "2", "--strategies", "random,deviations"]
@@ -117,6 +119,7 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
     assert rows["| deviations"].startswith("| deviations | 2 of 2 | 0 |")
 
 
+@pytest.mark.search
 def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixture[str]) -> None:
     programs = ["--only", "lost_update", "--only", "write_behind"]
     assert main(["--seeds", "1", *programs, "--strategies", "deviations,dpor"]) == 0
@@ -127,6 +130,7 @@ def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixtur
     assert main(["--seeds", "1", "--only", "write_behind", "--strategies", "dpor"]) == 0
 
 
+@pytest.mark.search
 def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["--seeds", "2", "--limit", "3", "--only", "lost_update"]
     assert main([*arguments, "--strategies", "deviations"]) == 1
@@ -156,6 +160,7 @@ def test_figures_are_those_of_the_seeds() -> None:
     ]
 
 
+@pytest.mark.search
 def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -169,6 +174,7 @@ def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     assert lines[1].startswith("2 of 3 runs, ")
 
 
+@pytest.mark.search
 def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -184,6 +190,7 @@ def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     assert shrinking.share([missed]) == 0.5
 
 
+@pytest.mark.search
 def test_a_twin_that_fails_is_told(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -202,6 +209,7 @@ def test_a_twin_that_fails_is_told(
     assert failed.startswith("lost_update: ")
 
 
+@pytest.mark.process
 def test_tools_are_compared_and_one_that_hangs_is_stopped(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -86,6 +86,7 @@ def token_of(scenario: Any, **conditions: Any) -> str:
     return failure.token
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("edit", EDITS)
 @pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
 def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
@@ -99,6 +100,7 @@ def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
     assert isinstance(replay(changed, run.token).error, Violation), "it has a token of its own"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("edit", EDITS)
 def test_strict_replay_knows_a_changed_program(edit: str) -> None:
     error = replay(shop(edit), token_of(shop())).error
@@ -110,6 +112,7 @@ def test_strict_replay_knows_a_changed_program(edit: str) -> None:
         assert 'mode="guided"' in str(error)
 
 
+@pytest.mark.search
 def test_a_change_that_moves_no_choice_is_known_as_well() -> None:
     def version(*, greets: bool) -> Any:
         def scenario(sim: Simulation) -> None:
@@ -126,6 +129,7 @@ def test_a_change_that_moves_no_choice_is_known_as_well() -> None:
     assert "different events before it" in error.found
 
 
+@pytest.mark.search
 def test_what_comes_after_the_last_deviation_may_change() -> None:
     def mended(sim: Simulation) -> None:
         with pytest.raises(Violation):
@@ -136,6 +140,7 @@ def test_what_comes_after_the_last_deviation_may_change() -> None:
     assert replay(mended, token_of(shop())).error is None
 
 
+@pytest.mark.search
 def test_a_scenario_that_changes_by_itself_is_not_called_a_changed_program() -> None:
     runs: list[int] = []
 
@@ -152,6 +157,7 @@ def test_a_scenario_that_changes_by_itself_is_not_called_a_changed_program() -> 
     assert "two runs of one schedule differ" in str(error)
 
 
+@pytest.mark.search
 def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     def in_turn(sim: Simulation) -> None:
         journal, account = sim.spawn(Account, "journal"), sim.spawn(Account, "account")
@@ -163,6 +169,7 @@ def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     assert run.misaligned == 1
 
 
+@pytest.mark.search
 def test_the_right_one_of_many_places_is_found() -> None:
     """Only the last of several rounds is checked, and there are more or fewer than before."""
 
@@ -186,6 +193,7 @@ def test_the_right_one_of_many_places_is_found() -> None:
         assert run.misaligned == 0
 
 
+@pytest.mark.search
 def test_a_fault_at_an_effect_is_found_where_effects_have_been_added() -> None:
     class Clerk(Actor[Any]):
         def __init__(self, account: ActorRef[Any], logs: int) -> None:
@@ -221,6 +229,7 @@ def test_a_fault_at_an_effect_is_found_where_effects_have_been_added() -> None:
     assert run.misaligned == 0
 
 
+@pytest.mark.search
 def test_a_renamed_scenario_needs_guided_replay() -> None:
     def renamed(sim: Simulation) -> None:
         shop()(sim)

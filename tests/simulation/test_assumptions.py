@@ -93,6 +93,7 @@ async def mixed(seed: int) -> list[str]:
     return log[:]
 
 
+@pytest.mark.search
 def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
     for seed in range(scaled(60)):
         with asyncio.Runner(loop_factory=SleeplessLoop) as runner:
@@ -107,6 +108,7 @@ async def first_in_first_out() -> None:
     assert queue.get_nowait() == "first"
 
 
+@pytest.mark.search
 def test_a_finding_that_needs_another_order_than_asyncios_says_so() -> None:
     assert explore(first_in_first_out, order="asyncio").exhausted
     report = str(explore(first_in_first_out)).partition("\n\n")[2]
@@ -116,6 +118,7 @@ def test_a_finding_that_needs_another_order_than_asyncios_says_so() -> None:
     )
 
 
+@pytest.mark.search
 def test_a_failure_in_the_order_of_asyncio_is_reported_in_place_of_a_weak_one() -> None:
     async def test() -> None:
         await first_in_first_out()
@@ -133,6 +136,7 @@ def test_a_failure_in_the_order_of_asyncio_is_reported_in_place_of_a_weak_one() 
     assert isinstance(replay(test, failure.token).error, LookupError)
 
 
+@pytest.mark.search
 def test_a_run_that_is_too_long_in_the_order_of_asyncio_does_not_replace_a_finding() -> None:
     async def test() -> None:
         await first_in_first_out()
@@ -144,6 +148,7 @@ def test_a_run_that_is_too_long_in_the_order_of_asyncio_does_not_replace_a_findi
     assert isinstance(failure.error, AssertionError)
 
 
+@pytest.mark.search
 def test_a_finding_that_asyncio_can_produce_does_not_say_so() -> None:
     async def race() -> None:
         queue = asyncio.Queue[str]()
@@ -188,6 +193,7 @@ def stale_cache(seconds: float, queries: int) -> Test:
     return test
 
 
+@pytest.mark.search
 @ORDERS
 def test_one_slow_call_is_one_deviation_that_says_how_late_it_was(order: Any) -> None:
     test = stale_cache(0.05, 4)
@@ -199,6 +205,7 @@ def test_one_slow_call_is_one_deviation_that_says_how_late_it_was(order: Any) ->
     assert replay(test, failure.token).deviations == failure.deviations
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("seed", range(4))
 def test_a_finding_that_needs_no_delay_is_told_without_one(seed: int) -> None:
     async def test() -> None:
@@ -217,6 +224,7 @@ def test_a_finding_that_needs_no_delay_is_told_without_one(seed: int) -> None:
     assert "late" not in failure.explain()
 
 
+@pytest.mark.search
 @ORDERS
 def test_the_bound_is_for_all_delays_of_a_run_and_is_included(order: Any) -> None:
     test = stale_cache(0.25, 4)
@@ -243,6 +251,7 @@ async def slow(seconds: float) -> None:
     await asyncio.sleep(seconds)
 
 
+@pytest.mark.search
 @ORDERS
 def test_a_timeout_fires_only_if_the_work_and_the_delay_reach_it(order: Any) -> None:
     assert not explore(timeouts(0.5, 1.5), order=order).ok
@@ -271,6 +280,7 @@ def test_a_green_verdict_names_the_timers_out_of_reach(max_delay: float) -> None
     assert "max_delay=4.5 reaches the first" in str(verdict)
 
 
+@pytest.mark.search
 def test_the_delay_that_a_verdict_names_reaches_the_timer() -> None:
     failure = explore(happy_path, max_delay=4.5).failure
     assert failure is not None
@@ -278,6 +288,7 @@ def test_the_delay_that_a_verdict_names_reaches_the_timer() -> None:
     assert explore(happy_path, 200, max_delay=4.49).ok
 
 
+@pytest.mark.search
 def test_a_bare_timeout_error_is_a_finding_once_the_delay_was_raised() -> None:
     async def test() -> None:
         await asyncio.wait_for(slow(0.5), 5)
@@ -307,6 +318,7 @@ def test_a_timer_that_fired_or_that_no_delay_reaches_is_not_named() -> None:
     assert explore(test, 20).out_of_reach == {}
 
 
+@pytest.mark.search
 @ORDERS
 @pytest.mark.parametrize("sleep", [asyncio.sleep, anyio.sleep], ids=["asyncio", "anyio"])
 def test_a_sleep_of_the_test_function_overtakes_nothing_and_is_on_time(
@@ -353,6 +365,7 @@ def test_a_decorator_does_not_turn_a_sleep_of_the_test_function_into_work(
     assert explore(decorate(scenario)).ok
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("name", ["check_connection", "test_connection", "sleep", "scenario"])
 def test_a_sleep_in_another_function_may_be_late_whatever_its_name_is(name: str) -> None:
     async def helper() -> None:
@@ -368,6 +381,7 @@ def test_a_sleep_in_another_function_may_be_late_whatever_its_name_is(name: str)
     assert not explore(scenario).ok
 
 
+@pytest.mark.search
 def test_a_late_sleep_ends_although_a_heartbeat_continues_for_ever() -> None:
     async def beat() -> None:
         while True:
@@ -381,10 +395,12 @@ def test_a_late_sleep_ends_although_a_heartbeat_continues_for_ever() -> None:
     assert explore(test, 30, strategy="deviations", max_delay=math.inf).ok
 
 
+@pytest.mark.search
 def test_a_counted_loop_is_work_with_all_its_orders() -> None:
     assert not explore(stale_cache(0, 6), 1000).ok
 
 
+@pytest.mark.search
 def test_each_turn_of_a_counted_loop_in_the_task_of_the_test_lets_others_run() -> None:
     async def turns(count: int) -> None:
         for _ in range(count):
@@ -398,6 +414,7 @@ def test_each_turn_of_a_counted_loop_in_the_task_of_the_test_lets_others_run() -
     assert explore(scenario, 200).ok
 
 
+@pytest.mark.search
 def test_all_schedules_are_not_claimed_where_a_rule_of_thumb_left_some_out() -> None:
     async def test() -> None:
         task = asyncio.create_task(slow(0.01))
@@ -427,6 +444,7 @@ def test_a_loop_may_count_until_a_timer_fires(order: Any, *, in_the_test: bool) 
     assert explore(test, 5, order=order, max_steps=500).ok
 
 
+@pytest.mark.search
 @ORDERS
 def test_a_long_counted_loop_reaches_no_timeout_and_an_endless_one_is_a_livelock(
     order: Any,

@@ -69,7 +69,7 @@ def test_a_mock_of_a_public_method_is_no_change(monkeypatch: pytest.MonkeyPatch)
     assert simulate(pure(1)).value == 1
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_python_with_renamed_names_gets_each_of_them_named(tmp_path: Path) -> None:
     copy = shutil.copytree(ASYNCIO, tmp_path / "asyncio", ignore=shutil.ignore_patterns("*.pyc"))
     renamed = r"\b(_locked|_args|_sock_sendfile_fallback|_set_result_unless_cancelled)\b"
@@ -127,7 +127,7 @@ def names_of_subclasses(tree: ast.Module) -> set[str]:
     return names & inherited
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_no_other_module_uses_a_private_name_of_asyncio(names_of_asyncio: set[str]) -> None:
     found: dict[str, set[str]] = {}
     for file in (*INTERPRETERS.glob("simulation/**/*.py"), *INTERPRETERS.glob("testing/**/*.py")):

@@ -145,6 +145,7 @@ def test_the_answer_of_the_scenario_is_compared_too() -> None:
     assert failure.error.likely == KEPT
 
 
+@pytest.mark.search
 def test_a_share_of_the_runs_is_audited() -> None:
     def runs(schedules: int, **options: Any) -> int:
         count: list[None] = []
@@ -178,6 +179,7 @@ def test_without_an_audit_nothing_is_compared() -> None:
     assert explore(lambda _sim: counts_runs(), schedules=3, audit=0).ok
 
 
+@pytest.mark.search
 def test_a_schedule_that_passed_before_and_fails_now_is_no_finding_of_its_own() -> None:
     attempts: list[None] = []
 
@@ -221,6 +223,7 @@ def test_a_finding_that_does_not_come_again_says_so() -> None:
     assert "Some runs of this schedule do not fail like this" in failure.explain()
 
 
+@pytest.mark.search
 def test_runs_that_are_the_same_pass_with_clocks_chance_and_every_strategy() -> None:
     def scenario(sim: Simulation) -> Any:
         echo = sim.spawn(Echo, "echo")
@@ -259,7 +262,7 @@ def depends_on_the_hash_seed(sim: Simulation) -> Any:
     return sim.run_all([free_ask(echo, word) for word in words])
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_what_depends_on_the_hash_seed_is_seen_between_processes_only() -> None:
     outputs: set[str] = set()
     for hash_seed in ("0", "1"):

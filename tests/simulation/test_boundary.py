@@ -331,6 +331,7 @@ def test_logging_works_and_shows_virtual_time() -> None:
 # ------------------------------------------------------------------ waits that block
 
 
+@pytest.mark.search
 def test_a_lock_that_is_held_over_an_await_is_a_deadlock_that_names_the_line() -> None:
     class Waits(Actor[Any]):
         def __init__(self, lock: threading.Lock, doer: Any) -> None:

@@ -41,6 +41,7 @@ def test_a_search_reaches_the_start_each_await_and_first_of_all_none(strategy: s
     assert set(seen) == {0, 1, 2, 3, 4}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "pos", "pct"])
 def test_random_strategies_spread_over_a_long_task(strategy: str) -> None:
     seen = outcomes(40, strategy=strategy, schedules=100)
@@ -64,6 +65,7 @@ async def drops_a_result() -> None:
         assert not task.cancelled()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "options", [{"strategy": "random"}, {"strategy": "dpor"}, {"order": "asyncio", "max_delay": 0}]
 )
@@ -76,10 +78,12 @@ def test_a_cancellation_after_the_result_is_shrunk_shown_and_replayed(options: A
     assert isinstance(replay(drops_a_result, failure.token).error, AssertionError)
 
 
+@pytest.mark.search
 def test_the_run_that_passes_is_the_one_without_the_cancellation() -> None:
     assert "passes:  if receive#1 is not cancelled at test_" in str(explore(drops_a_result))
 
 
+@pytest.mark.search
 def test_two_calls_can_cancel_the_cleanup_too() -> None:
     def cleans_up(calls: int) -> bool:
         async def scenario() -> None:

@@ -42,6 +42,7 @@ def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> Failure
     return failure
 
 
+@pytest.mark.search
 def test_a_restart_is_drawn_and_a_run_without_it_passes() -> None:
     @program
     def reads(counter: ActorRef[Get | Put]) -> Do[None, AskFailed]:
@@ -59,6 +60,7 @@ def test_a_restart_is_drawn_and_a_run_without_it_passes() -> None:
     assert "passes:  without the restart of counter\n" in failure.explain()
 
 
+@pytest.mark.search
 def test_a_restart_by_a_fault_is_what_a_run_that_passes_lacks() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -70,6 +72,7 @@ def test_a_restart_by_a_fault_is_what_a_run_that_passes_lacks() -> None:
     assert failure.passing[0] == "without the restart fault at counter"
 
 
+@pytest.mark.search
 def test_the_nearest_run_lacks_the_fault_of_a_random_schedule_and_nothing_else() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -81,6 +84,7 @@ def test_the_nearest_run_lacks_the_fault_of_a_random_schedule_and_nothing_else()
     assert failure.passing == ("without the duplicate fault at counter",)
 
 
+@pytest.mark.search
 def test_the_restart_that_follows_the_error_is_no_difference() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -91,6 +95,7 @@ def test_the_restart_that_follows_the_error_is_no_difference() -> None:
     assert failure.passing[0].startswith("if stop#1 begins before counter receives Put(-1)")
 
 
+@pytest.mark.search
 def test_whom_a_timer_kept_from_its_message_is_drawn() -> None:
     class Shop(Actor[Put]):
         def __init__(self, till: ActorRef[Get | Put]) -> None:
@@ -148,6 +153,7 @@ def test_who_waits_for_a_task_that_died_hears_of_it() -> None:
     assert "cause:   connect#1 failed with ConnectionError at test_causes.py:" in text
 
 
+@pytest.mark.search
 def test_tasks_have_the_names_that_they_were_given() -> None:
     async def scenario(sim: Simulation) -> None:
         first, second = asyncio.Lock(), asyncio.Lock()
@@ -168,6 +174,7 @@ def test_tasks_have_the_names_that_they_were_given() -> None:
         assert "take#" not in text
 
 
+@pytest.mark.search
 def test_a_name_that_is_another_in_each_run_changes_no_schedule() -> None:
     made = count()
 
@@ -178,6 +185,7 @@ def test_a_name_that_is_another_in_each_run_changes_no_schedule() -> None:
     assert explore(scenario, 20, audit=1).ok
 
 
+@pytest.mark.search
 def test_a_deadlock_over_locks_of_anyio_is_told_as_one_over_those_of_asyncio() -> None:
     async def scenario(sim: Simulation) -> None:
         first, second = anyio.Lock(), anyio.Lock()
@@ -222,6 +230,7 @@ def test_a_task_whose_exception_was_heard_is_no_cause() -> None:
     assert "cause:" not in failure_of(scenario).explain()
 
 
+@pytest.mark.search
 def test_a_start_is_drawn_as_a_start() -> None:
     class Child(Counter):
         async def on_started(self) -> None:
@@ -243,6 +252,7 @@ def test_a_start_is_drawn_as_a_start() -> None:
     assert "None" not in failure.trace.to_text()
 
 
+@pytest.mark.search
 def test_endless_recursion_is_called_that() -> None:
     def walk(n: int) -> int:
         return step(n)
@@ -258,6 +268,7 @@ def test_endless_recursion_is_called_that() -> None:
     assert "call each other" in text
 
 
+@pytest.mark.search
 def test_endless_recursion_of_programs_is_called_that() -> None:
     @program
     def again(n: int) -> Do[int]:
@@ -281,6 +292,7 @@ def test_endless_recursion_of_programs_is_called_that() -> None:
     assert error.recursion == ""
 
 
+@pytest.mark.search
 def test_an_escaped_effect_names_the_line_of_the_user_below_a_library() -> None:
     async def scenario(sim: Simulation) -> None:
         await anyio.run_process(["true"])
@@ -290,6 +302,7 @@ def test_an_escaped_effect_names_the_line_of_the_user_below_a_library() -> None:
     assert error.site == f"test_causes.py:{scenario.__code__.co_firstlineno + 1}"
 
 
+@pytest.mark.search
 def test_two_timers_are_no_message_and_ask_for_no_other_time_mode() -> None:
     async def scenario(sim: Simulation) -> None:
         log: list[int] = []
@@ -307,6 +320,7 @@ def test_two_timers_are_no_message_and_ask_for_no_other_time_mode() -> None:
     assert "explore with" not in text
 
 
+@pytest.mark.search
 def test_a_conflict_is_the_cause() -> None:
     def scenario(sim: Simulation) -> None:
         raise ValueError
@@ -316,6 +330,7 @@ def test_a_conflict_is_the_cause() -> None:
     assert ">Both read n before either wrote it.</p>" in failure.html()
 
 
+@pytest.mark.search
 def test_a_report_fits_the_width_it_is_given() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")

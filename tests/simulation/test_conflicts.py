@@ -121,6 +121,7 @@ async def double_load(_: Simulation) -> None:
     assert loaded == ["page"]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("scenario", "expected"),
     [
@@ -190,6 +191,7 @@ async def late(_: Simulation) -> None:
     assert order == ["ann", "ben"]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [late, atomicity.register_race])
 def test_no_conflict_is_named_that_is_not_the_cause(scenario: Callable[[Simulation], Any]) -> None:
     assert not conflict(scenario)
@@ -220,6 +222,7 @@ def test_two_calls_of_a_function_do_not_share_its_variables() -> None:
     assert "count" not in places(2)
 
 
+@pytest.mark.search
 def test_another_tracer_continues_afterwards() -> None:
     def trace(*_: object) -> None: ...
 

@@ -391,6 +391,7 @@ def test_the_first_thing_that_it_could_not_do_is_named(
     assert str(caught.value).startswith(f"the simulator cannot reproduce event {number}, ")
 
 
+@pytest.mark.search
 def test_a_live_world_that_breaks_the_order_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """The runtime itself is what conformance tests: break its promise, and see it found."""
     held: list[Any] = []
@@ -426,6 +427,7 @@ def test_a_live_world_that_breaks_the_order_is_found(monkeypatch: pytest.MonkeyP
         assert replay(scenario_of(burst), run.token).digest == run.digest
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("conditions", "arrived"),
     [
@@ -513,6 +515,7 @@ def test_attempts_that_do_not_suffice_are_told() -> None:
 # ------------------------------------------------------------------ recordings
 
 
+@pytest.mark.search
 def test_a_recording_is_text_and_may_end_anywhere() -> None:
     recording = recorded(racing_updates, LIVE[0])
     again = LiveRecording.from_json(recording.to_json())

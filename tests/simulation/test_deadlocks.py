@@ -22,6 +22,7 @@ from effactor import (
 from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import AskFailed, Deadlock
 from effactor.interpreters import explore, simulate
+import pytest
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -214,6 +215,7 @@ def test_a_circle_of_actors_that_were_told_fails_the_run_though_nobody_hears_of_
     assert sorted(error.waiting) == ["/sim/a waits for /sim/b (Go)", "/sim/b waits for /sim/a (Go)"]
 
 
+@pytest.mark.search
 def test_who_is_told_of_a_deadlock_may_deal_with_it() -> None:
     def forgiven(sim: Simulation) -> None:
         sim.run_all([free_tell(peer, Go()) for peer in peers(sim, forgives=True)])

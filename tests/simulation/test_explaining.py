@@ -71,6 +71,7 @@ def paths(failure: Failure) -> set[str]:
     return {p for r in failure.trace if r.step in kept for p in (r.source, r.target)}
 
 
+@pytest.mark.search
 def test_only_what_the_failure_depends_on_is_told() -> None:
     failure = failure_of(lost_update)
     counted = sorted({r.source for r in failure.trace if r.target == "/counter"})
@@ -82,6 +83,7 @@ def test_only_what_the_failure_depends_on_is_told() -> None:
     assert f'replay(lost_update, "{failure.token}")' in text
 
 
+@pytest.mark.search
 def test_a_cause_in_another_actor_is_part_of_it() -> None:
     class Relay(Actor[Put]):
         def __init__(self, to: ActorRef[Get | Put]) -> None:
@@ -105,6 +107,7 @@ def test_a_cause_in_another_actor_is_part_of_it() -> None:
     assert "/other" not in paths(failure)
 
 
+@pytest.mark.search
 def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
     class Relay(Actor[Put]):
         def __init__(self, to: ActorRef[Any]) -> None:
@@ -131,6 +134,7 @@ def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
     assert kept == [Put(2), Put(2), Put(2), Put(4)]
 
 
+@pytest.mark.search
 def test_what_a_run_answers_depends_on_the_runs() -> None:
     def scenario(sim: Simulation) -> None:
         counter, other = sim.spawn(Counter, "counter"), sim.spawn(Counter, "other")
@@ -177,6 +181,7 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 # ------------------------------------------------------------------ the words
 
 
+@pytest.mark.search
 def test_the_nearest_passing_run_is_told() -> None:
     failure = failure_of(lost_update)
     first, later = failure.passing
@@ -209,6 +214,7 @@ def test_without_a_passing_run_nothing_is_said_of_one() -> None:
     assert "passes:" not in failure.explain()
 
 
+@pytest.mark.search
 def test_a_timer_that_beat_a_message_comes_with_a_hint() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -228,6 +234,7 @@ def test_a_timer_that_beat_a_message_comes_with_a_hint() -> None:
     assert explore(scenario).ok
 
 
+@pytest.mark.search
 def test_a_timer_of_asyncio_is_told_in_good_words() -> None:
     class Sleepy(Actor[Get]):
         @handler
@@ -248,6 +255,7 @@ def test_a_timer_of_asyncio_is_told_in_good_words() -> None:
     assert said.startswith("the sleep of 1 s in sleepy ended before ")
 
 
+@pytest.mark.search
 def test_a_story_fits_one_screen() -> None:
     def scenario(sim: Simulation) -> None:
         counters = [sim.spawn(Counter, f"counter-{n}") for n in range(9)]
@@ -279,6 +287,7 @@ def rows(failure: Failure) -> list[str]:
     return [" ".join(line.replace("|", " ").split()) for line in lines[begin + 1 : end + 1]]
 
 
+@pytest.mark.search
 def test_heartbeats_do_not_hide_the_race() -> None:
     class Monitor(Actor[Get]):
         def __init__(self, counter: ActorRef[Get | Put]) -> None:
@@ -314,6 +323,7 @@ def test_heartbeats_do_not_hide_the_race() -> None:
     assert "other steps" in page
 
 
+@pytest.mark.search
 def test_rounds_whose_values_alone_differ_are_folded_but_for_the_last() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -350,6 +360,7 @@ def test_two_equal_rounds_are_drawn_both() -> None:
     assert sum("Get()" in row for row in rows(failure_of(scenario))) == 2
 
 
+@pytest.mark.search
 def test_of_a_long_run_what_is_near_a_mark_and_the_end_is_drawn() -> None:
     def racing(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -367,6 +378,7 @@ def test_of_a_long_run_what_is_near_a_mark_and_the_end_is_drawn() -> None:
     assert "Put(149)" in drawn[-3]
 
 
+@pytest.mark.search
 def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
     class Hop(Actor[Put]):
         def __init__(self, to: ActorRef[Any]) -> None:
@@ -399,6 +411,7 @@ def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
     assert "(not shown: hop6, hop5, hop4 and 2 more)" in failure.explain()
 
 
+@pytest.mark.search
 def test_a_circle_of_asks_is_drawn() -> None:
     @dataclass(frozen=True)
     class Ping(Message[int]):
@@ -427,6 +440,7 @@ def test_a_circle_of_asks_is_drawn() -> None:
     assert failure.diagram().count("waits (Ping)") == 2
 
 
+@pytest.mark.search
 def test_what_a_crashed_actor_was_doing_is_part_of_it() -> None:
     class Holder(Actor[Put]):
         def __init__(self, lock: asyncio.Lock, counter: ActorRef[Any]) -> None:
@@ -449,6 +463,7 @@ def test_what_a_crashed_actor_was_doing_is_part_of_it() -> None:
     assert any("Put(0)" in row for row in drawn[: drawn.index("* crashes <- fault")])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("strategy", "events"),
     [("portfolio", ["begin", "stop", "begin"]), ("dpor", ["begin", "begin", "stop", "tell"])],
@@ -465,6 +480,7 @@ def test_a_message_to_a_stopped_actor_is_drawn(strategy: str, events: list[str])
     assert "Put(1) unhandled" in failure.diagram()
 
 
+@pytest.mark.search
 def test_who_records_operations_is_called_by_client_or_operation() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
@@ -488,6 +504,7 @@ def test_who_records_operations_is_called_by_client_or_operation() -> None:
     assert replay(scenario, failure.token).error is not None
 
 
+@pytest.mark.search
 def test_each_line_of_a_note_is_one() -> None:
     failure = failure_of(lost_update)
     failure.error.add_note("Not every run fails so: first 1, then 2\nlikely cause: a clock")
@@ -519,6 +536,7 @@ def hostile(sim: Simulation) -> None:
     raise ValueError(HOSTILE)
 
 
+@pytest.mark.search
 def test_drawings_are_written_to_files(tmp_path: Path) -> None:
     failure = failure_of(lost_update)
     source = failure.diagram()
@@ -532,6 +550,7 @@ def test_drawings_are_written_to_files(tmp_path: Path) -> None:
     assert failure.html(tmp_path / "page") == (tmp_path / "page").read_text(encoding="utf-8")
 
 
+@pytest.mark.search
 def test_a_diagram_shows_hostile_text_as_text() -> None:
     source = failure_of(hostile).diagram()
     assert "<" not in source
@@ -545,6 +564,7 @@ class Speechless(Exception):
         raise RuntimeError
 
 
+@pytest.mark.search
 def test_an_error_whose_text_raises_is_explained() -> None:
     def scenario(_sim: Simulation) -> None:
         raise Speechless

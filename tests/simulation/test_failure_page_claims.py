@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from effactor.interpreters import Simulation
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.search
 
 
 def step(kind: StepKind, source: str, target: str, label: str) -> DiagramStep:

@@ -66,6 +66,7 @@ def oversold(sim: Simulation) -> None:
     assert sim.actor(shop).stock == 0, f"{HOSTILE}: sold to {sim.actor(shop).cards}"
 
 
+@pytest.mark.search
 def test_the_page_says_how_to_replay_a_scenario_that_the_command_line_finds() -> None:
     failure = failure_of(oversold)
     assert f">effactor replay {__name__}:oversold {failure.token}</pre>" in failure.html()
@@ -101,7 +102,7 @@ def story_of(page: str) -> list[str]:
     return [Page(row.replace("<div", " <div")).text for row in rows]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("kind", "sentence", "steps"),
     [
@@ -180,7 +181,7 @@ def test_the_report_and_the_page_name_the_race_and_the_page_lists_its_steps(
     assert page.count("First difference") == 2
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_report_names_a_durable_step_after_its_run() -> None:
     report = failure_of(two_orders).explain(200)
     assert "run ada" in report.partition("|")[0].partition("found by")[2]
@@ -188,6 +189,7 @@ def test_the_report_names_a_durable_step_after_its_run() -> None:
     assert report.count("'count'-") == 2
 
 
+@pytest.mark.search
 def test_only_what_a_step_has_changed_is_shown() -> None:
     page = failure_of(oversold).html()
     runs = text_between(page, "<form", "</form>")
@@ -195,6 +197,7 @@ def test_only_what_a_step_has_changed_is_shown() -> None:
     assert "closes" not in runs
 
 
+@pytest.mark.search
 def test_successive_messages_to_one_actor_each_have_their_own_changes() -> None:
     def scenario(sim: Simulation) -> None:
         shop = sim.spawn(Shop, "shop")
@@ -206,6 +209,7 @@ def test_successive_messages_to_one_actor_each_have_their_own_changes() -> None:
     assert re.findall("stock (.) → (-?.)", runs) == [("1", "0"), ("0", "-1")]
 
 
+@pytest.mark.search
 def test_the_page_shows_what_a_task_has_written_before_it_was_cancelled() -> None:
     async def scenario() -> None:
         cents = {"ada": 100, "bob": 0}
@@ -225,6 +229,7 @@ def test_the_page_shows_what_a_task_has_written_before_it_was_cancelled() -> Non
     assert "was cancelled" in cancelled
 
 
+@pytest.mark.search
 def test_of_two_races_that_on_the_variable_of_the_assertion_is_named() -> None:
     async def scenario() -> None:
         statistics = {"hits": 0}
@@ -242,6 +247,7 @@ def test_of_two_races_that_on_the_variable_of_the_assertion_is_named() -> None:
     assert race == "write order from visit#2 came before write order from visit#1"
 
 
+@pytest.mark.search
 def test_the_test_itself_can_be_a_part_of_the_race() -> None:
     async def scenario() -> None:
         status = {"order": "new"}
@@ -277,6 +283,7 @@ def test_a_value_is_shown_as_it_was_at_its_time() -> None:
     assert [Page(f"<{reply}").text for reply in replies] == ["['a']", "['a', 'b']"]
 
 
+@pytest.mark.search
 def test_a_hidden_field_of_a_shared_object_is_not_shown() -> None:
     @dataclass
     class Session:
@@ -303,6 +310,7 @@ def test_a_hidden_field_of_a_shared_object_is_not_shown() -> None:
     assert "7777" not in runs
 
 
+@pytest.mark.search
 def test_a_run_with_much_work_is_repeated_without_the_tracer_from_some_point_on() -> None:
     def scenario(_: Simulation) -> None:
         rows = [[number] for number in range(100)]
@@ -313,6 +321,7 @@ def test_a_run_with_much_work_is_repeated_without_the_tracer_from_some_point_on(
     assert not observe(scenario, NO_SERVERS, 100, simulate(scenario).token).observer.is_complete
 
 
+@pytest.mark.search
 def test_fields_that_are_no_part_of_the_repr_are_no_part_of_the_state() -> None:
     @dataclass
     class Vault(Actor[Look]):
@@ -335,6 +344,7 @@ def test_fields_that_are_no_part_of_the_repr_are_no_part_of_the_state() -> None:
     assert "code" not in Page(page).text.partition("Replay")[0]
 
 
+@pytest.mark.search
 def test_what_is_redacted_stands_nowhere_on_the_page() -> None:
     failure = failure_of(oversold)
     assert "4111" in failure.html()
@@ -360,6 +370,7 @@ def test_a_text_is_redacted_before_it_is_shortened() -> None:
     assert "4111" not in failure_of(scenario).html(redact=CARD)
 
 
+@pytest.mark.search
 def test_what_cannot_redact_is_refused() -> None:
     failure = failure_of(oversold)
     with pytest.raises(ValueError, match=r"redact must be a regular expression, got '\('"):
@@ -370,6 +381,7 @@ def test_what_cannot_redact_is_refused() -> None:
         failure.html(redact=4)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
+@pytest.mark.search
 def test_hostile_text_is_text() -> None:
     failure = replace(failure_of(oversold), scenario="<script>alert(4)</script>")
     source = failure.html()
@@ -383,6 +395,7 @@ def test_hostile_text_is_text() -> None:
     assert "://" not in source
 
 
+@pytest.mark.search
 def test_a_long_beginning_that_both_runs_share_is_folded(tmp_path: Path) -> None:
     def scenario(sim: Simulation) -> None:
         shop = sim.spawn(Shop, "shop")

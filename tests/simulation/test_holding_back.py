@@ -21,6 +21,8 @@ from effactor_interpreters.simulation.strategies.holding import HoldingBack
 if TYPE_CHECKING:
     from effactor.interpreters import Verdict
 
+pytestmark = pytest.mark.search
+
 
 def held_for(verdict: Verdict) -> int:
     """Return for how many steps the only deviation of a failure has held something back."""
@@ -31,7 +33,6 @@ def held_for(verdict: Verdict) -> int:
     return int(held[1])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_a_stale_cache_is_found_and_told_as_one_request_that_was_held_back(seed: int) -> None:
     verdict = explore(stale_cache, 200, seed)
@@ -41,7 +42,6 @@ def test_a_stale_cache_is_found_and_told_as_one_request_that_was_held_back(seed:
     assert replay(stale_cache, verdict.failure.token).deviations == verdict.failure.deviations
 
 
-@pytest.mark.slow
 def test_one_deviation_holds_back_a_packet_in_the_order_of_asyncio_too() -> None:
     assert held_for(explore(stale_cache, 200, strategy="deviations(1)", order="asyncio")) > 10
 
@@ -59,19 +59,16 @@ async def reader_between_two_steps_of_a_writer(before: int, after: int) -> None:
     assert "".join(log) != "r" * before + "w" * after + "r"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_the_portfolio_lets_a_task_get_ahead_and_then_holds_it_back(seed: int) -> None:
     # `pos` finds this in one of some thousand runs.
     assert not explore(partial(reader_between_two_steps_of_a_writer, 20, 40), 200, seed).ok
 
 
-@pytest.mark.slow
 def test_pos_lets_one_task_of_a_test_wait_for_many_steps_of_another() -> None:
     assert not explore(partial(reader_between_two_steps_of_a_writer, 1, 15), 100, 0, "pos").ok
 
 
-@pytest.mark.slow
 def test_a_task_that_is_held_back_does_not_stop_the_packets_of_others() -> None:
     async def test() -> None:
         ended: list[str] = []
@@ -91,7 +88,6 @@ def test_a_task_that_is_held_back_does_not_stop_the_packets_of_others() -> None:
     assert held_for(explore(test, 200, strategy="deviations(1)", max_delay=0)) > 10
 
 
-@pytest.mark.slow
 def test_a_task_is_not_held_back_for_ever_while_others_are_busy_because_they_wait_for_it() -> None:
     async def cancel_with_anyio() -> None:
         with anyio.CancelScope() as scope:

@@ -48,6 +48,7 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     sys.modules.pop("lazy_module", None)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("load", [__import__, importlib.import_module])
 @pytest.mark.parametrize("in_thread", [False, True])
 def test_the_run_that_imports_is_equal_to_the_next(
@@ -79,6 +80,7 @@ def test_the_simulation_continues_after_an_import_that_fails() -> None:
     assert isinstance(simulate(scenario).error, EscapedEffect)
 
 
+@pytest.mark.process
 def test_the_first_question_for_the_platform_is_no_escape(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> str:
         return platform.processor()

@@ -62,6 +62,7 @@ def test_all_else_is_as_with_a_real_set(library: Any) -> None:
     simulate(scenario)
 
 
+@pytest.mark.search
 def test_a_task_group_of_anyio_is_cancelled_alike_in_each_run() -> None:
     anyio = pytest.importorskip("anyio")
 
@@ -88,6 +89,7 @@ def test_a_weak_set_keeps_its_order_too() -> None:
     simulate(scenario)
 
 
+@pytest.mark.search
 def test_all_tasks_are_cancelled_alike_in_each_run() -> None:
     async def scenario() -> None:
         kept: list[asyncio.Task[None]] = []

@@ -48,6 +48,7 @@ def hasty(sim: Simulation) -> None:
     sim.run(free_ask(slow, Put(1), timeout=1e-6))
 
 
+@pytest.mark.search
 def test_slow_code_meets_no_timeout_without_a_delay() -> None:
     assert explore(hasty, max_delay=0).ok
     failure = explore(hasty, max_delay=math.inf).failure
@@ -178,6 +179,7 @@ def test_telling_a_stopped_actor_is_an_event_where_somebody_listens(listening: b
     assert len(tells) == listening
 
 
+@pytest.mark.search
 def test_an_unanswered_call_is_made_in_each_schedule() -> None:
     calls: list[None] = []
 
@@ -197,6 +199,7 @@ def test_an_unanswered_call_is_made_in_each_schedule() -> None:
     assert not calls
 
 
+@pytest.mark.search
 def test_a_program_that_never_waits_is_a_livelock_within_its_step() -> None:
     done: list[int] = []
 

@@ -38,7 +38,7 @@ def calls_for_each_client(scenario: Clients, clients: int) -> float:
     return sum(entry.callcount for entry in profile.getstats()) / clients
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [sleeping, ready])
 def test_a_task_among_240_takes_hardly_more_calls_than_among_60(
     scenario: Clients,

@@ -264,6 +264,7 @@ async def with_anyio() -> Any:
     return found
 
 
+@pytest.mark.search
 @pytest.mark.skipif(sys.platform != "linux", reason="compares with this machine's sockets")
 @pytest.mark.parametrize(
     "scenario",
@@ -283,6 +284,7 @@ def test_the_default_schedule_does_what_real_sockets_do(scenario: Any) -> None:
     assert default_run(scenario) == asyncio.run(scenario())
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("bound", "answers"),
     [
@@ -322,6 +324,7 @@ def test_names_are_looked_up_in_memory() -> None:
     default_run(scenario)
 
 
+@pytest.mark.process
 def test_the_order_of_a_servers_sockets_does_not_depend_on_the_hash_seed() -> None:
     code = (
         "import asyncio; from effactor.interpreters import simulate\n"
@@ -358,6 +361,7 @@ async def reads_all() -> None:
         assert await reader.readexactly(6) == b"hello!"
 
 
+@pytest.mark.search
 def test_a_split_packet_is_found_shrunk_shown_and_replayed() -> None:
     failure = explore(reads_once).failure
     assert failure is not None
@@ -369,6 +373,7 @@ def test_a_split_packet_is_found_shrunk_shown_and_replayed() -> None:
     assert str(replay(reads_once, failure.token).error) == str(failure.error)
 
 
+@pytest.mark.search
 def test_packets_are_split_only_if_they_may_be_late_and_the_verdict_says_so() -> None:
     assert explore(reads_once, max_delay=0, order="asyncio").exhausted
     verdict = explore(reads_all, schedules=30)
@@ -376,6 +381,7 @@ def test_packets_are_split_only_if_they_may_be_late_and_the_verdict_says_so() ->
     assert not verdict.exhausted
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("timeout", "fires"), [(0.5, True), (2, False)])
 def test_packets_are_late_by_at_most_max_delay(timeout: float, fires: bool) -> None:
     async def scenario() -> None:
@@ -387,6 +393,7 @@ def test_packets_are_late_by_at_most_max_delay(timeout: float, fires: bool) -> N
     assert explore(scenario, schedules=25).ok != fires
 
 
+@pytest.mark.search
 def test_in_any_order_a_task_that_data_wakes_precedes_the_next_read() -> None:
     async def greet(_: Reader, writer: Writer) -> None:
         writer.write(b"x")
@@ -405,6 +412,7 @@ def test_in_any_order_a_task_that_data_wakes_precedes_the_next_read() -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 def test_a_socket_that_is_dropped_is_closed_in_every_schedule() -> None:
     async def scenario() -> None:
         loop, (one, other) = asyncio.get_running_loop(), pair()
@@ -429,6 +437,7 @@ def test_another_loop_can_be_made_but_not_run() -> None:
     assert "the event loop already runs" in str(simulate(scenario).error)
 
 
+@pytest.mark.search
 def test_a_late_close_is_not_seen_by_select() -> None:
     async def scenario() -> None:
         one, other = pair()
@@ -452,6 +461,7 @@ def test_a_random_schedule_splits_few_packets() -> None:
     assert 0 < sum(str(record.subject).startswith("only") for record in trace) <= 12
 
 
+@pytest.mark.search
 def test_runs_with_tls_are_deterministic_although_sizes_vary() -> None:
     async def scenario() -> None:
         async with connected(tls=True) as (reader, writer):
@@ -462,6 +472,7 @@ def test_runs_with_tls_are_deterministic_although_sizes_vary() -> None:
     assert verdict.ok, verdict
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("kind", "error", "words"),
     [
@@ -484,6 +495,7 @@ def test_a_fault_of_the_network_is_found_and_replayed(kind: str, error: Any, wor
     assert explore(reads_all, faults=faults("127.0.0.1:81"), schedules=20).ok
 
 
+@pytest.mark.search
 def test_faults_of_the_network_stay_within_the_budget() -> None:
     async def scenario() -> None:
         for _ in range(2):
@@ -495,6 +507,7 @@ def test_faults_of_the_network_stay_within_the_budget() -> None:
     assert not explore(scenario, faults=Faults(2, reset=True, refuse=True)).ok
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("seconds", [0.05, 10])
 def test_a_loop_of_requests_until_a_timer_fires_ends(seconds: float) -> None:
     async def scenario() -> None:
@@ -511,6 +524,7 @@ def test_a_loop_of_requests_until_a_timer_fires_ends(seconds: float) -> None:
 # ---------------------------------------------------------------- the boundary
 
 
+@pytest.mark.search
 def test_a_failure_names_the_addresses_at_which_nothing_listened() -> None:
     async def scenario() -> None:
         with suppress(ConnectionRefusedError):
@@ -551,6 +565,7 @@ def test_what_cannot_be_simulated_is_an_escape_with_advice_for_plain_tasks(what:
     assert "free_call" not in str(error)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("tls", [False, True])
 def test_a_run_that_ends_with_open_connections_leaves_nothing(tls: bool, tmp_path: Path) -> None:
     kept: list[Any] = []

@@ -89,6 +89,7 @@ def written(sim: Simulation) -> Ref:
     return sim.spawn(Register, "register")
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "dpor"])
 def test_reads_must_name_every_actor_that_a_property_looks_at(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
@@ -179,6 +180,7 @@ def pulse(ref: Ref, *values: int) -> Do[None, Any]:
         yield from free_sleep(1.0)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("values", "within", "ok"),
     [
@@ -225,6 +227,7 @@ def test_an_effect_after_its_deadline_is_too_late() -> None:
 # ------------------------------------------------------------ reachable and unreachable
 
 
+@pytest.mark.search
 def test_what_is_declared_reachable_must_be_reached_in_some_run() -> None:
     def scenario(sim: Simulation, values: tuple[int, ...]) -> None:
         ref = written(sim)
@@ -263,6 +266,7 @@ def test_what_is_unreachable_fails_the_run_though_a_handler_swallows_it() -> Non
 # ------------------------------------------------------------ what is left
 
 
+@pytest.mark.search
 def test_no_dead_letters_names_them() -> None:
     def scenario(sim: Simulation) -> None:
         ref = written(sim)
@@ -274,6 +278,7 @@ def test_no_dead_letters_names_them() -> None:
     assert "/sim/register" in error.detail
 
 
+@pytest.mark.search
 def test_no_leaks_names_the_actors_that_programs_left() -> None:
     @program
     def work(stops: bool) -> Do[None, Any]:
@@ -299,6 +304,7 @@ def test_no_leaks_names_the_actors_that_programs_left() -> None:
     assert explore(allowed, 20).ok
 
 
+@pytest.mark.search
 def test_no_failures_finds_what_nobody_was_told_of() -> None:
     def scenario(sim: Simulation, tell: bool) -> None:
         ref = written(sim)
@@ -335,7 +341,7 @@ def reader(sim: Simulation, ref: Ref) -> Do[None, Any]:
         yield from sim.history.free_ask(ref, Read(), operation=models.Read(), client="reader")
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["portfolio", "dpor"])
 def test_linearizable_fails_with_the_history(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
@@ -359,6 +365,7 @@ def test_linearizable_fails_with_the_history(strategy: str) -> None:
     assert verdict.exhausted or strategy == "portfolio"
 
 
+@pytest.mark.search
 def test_a_check_that_reaches_its_limit_is_told_of_and_no_failure() -> None:
     def scenario(sim: Simulation) -> None:
         ref = written(sim)

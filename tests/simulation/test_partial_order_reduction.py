@@ -282,6 +282,7 @@ def restarted_if_it_has_not_stopped(sim: Simulation) -> object:
     return "restarted"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "scenario",
     [
@@ -318,6 +319,7 @@ def test_dpor_comes_to_all_outcomes(scenario: Callable[[Simulation], object]) ->
     assert len(found["dpor"]) > 1
 
 
+@pytest.mark.search
 def test_dpor_sees_who_was_not_waited_for() -> None:
     """The reply that an actor does not send any more could have come before its asker timed out."""
     found: dict[str, set[object]] = {"exhaustive": set(), "dpor": set()}
@@ -368,7 +370,7 @@ def test_an_answer_that_is_a_plain_value_makes_no_calls_conflict() -> None:
 # ------------------------------------------------------------ timers that never end
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["dpor", "portfolio"])
 def test_a_heartbeat_is_no_livelock_and_nothing_that_can_be_exhausted(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
@@ -380,6 +382,7 @@ def test_a_heartbeat_is_no_livelock_and_nothing_that_can_be_exhausted(strategy: 
     assert verdict.steps < 150 * verdict.runs
 
 
+@pytest.mark.search
 def test_dpor_ends_by_itself_where_it_cannot_exhaust() -> None:
     """A reply that nothing races with could wait for any number of beats."""
 
@@ -392,6 +395,7 @@ def test_dpor_ends_by_itself_where_it_cannot_exhaust() -> None:
     assert verdict.runs < 2_000
 
 
+@pytest.mark.search
 def test_dpor_finds_a_race_beside_a_heartbeat() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Heart, "heart")
@@ -401,6 +405,7 @@ def test_dpor_finds_a_race_beside_a_heartbeat() -> None:
     assert not explore(scenario, 100, strategy="dpor", max_delay=math.inf).ok
 
 
+@pytest.mark.search
 def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> None:
     """Two actors for ever ask each other in vain; `second` can begin at any time all the while."""
 
@@ -472,6 +477,7 @@ def calls_for_a_step(length: int) -> int:
     return calls_in(lambda: add(length))
 
 
+@pytest.mark.search
 def test_the_races_of_a_step_cost_no_more_after_many_steps() -> None:
     assert calls_for_a_step(1_000) == calls_for_a_step(10)
 
@@ -488,6 +494,7 @@ class Hears(Actor[int]):
         self.heard.append(number)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("group", [None, "hearers"])
 def test_dpor_sees_who_subscribes_when_and_what_is_published_first(group: str | None) -> None:
     numbers = topic("numbers", int)

@@ -36,6 +36,7 @@ def headings(report: str) -> list[str]:
     return re.split(r"  +", report.split("\n\n")[2].splitlines()[0].strip())
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("name", ["check_out_a_basket", "check_out_{}_baskets_at_once"])
 def test_headings_differ_and_lines_fit_at_any_width(name: str) -> None:
     failure = booking([name.format(number) for number in range(5)], pause=1.5)
@@ -46,6 +47,7 @@ def test_headings_differ_and_lines_fit_at_any_width(name: str) -> None:
     assert (f"(5: {name.format(4)}#1)" in failure.explain(80)) == ("{}" in name)
 
 
+@pytest.mark.search
 def test_columns_gives_the_width_without_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     failure = booking(["check_out_a_basket"] * 8)
     assert "check~et#8" in headings(str(failure))
@@ -53,6 +55,7 @@ def test_columns_gives_the_width_without_a_terminal(monkeypatch: pytest.MonkeyPa
     assert {f"check_out_a_basket#{n + 1}" for n in range(8)} < set(headings(str(failure)))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("pause", [0, 1.5])
 def test_the_clock_is_shown_where_it_moves(pause: float, tmp_path: Path) -> None:
     failure = booking(["book"] * 5, pause)
@@ -77,6 +80,7 @@ async def two_timers() -> None:
     assert order == [1, 2]
 
 
+@pytest.mark.search
 def test_tasks_with_one_name_for_people_are_told_apart() -> None:
     async def scenario() -> None:
         queue = asyncio.Queue[int]()
@@ -86,6 +90,7 @@ def test_tasks_with_one_name_for_people_are_told_apart() -> None:
     assert "the test (put#2) began before the test (put#1) began" in str(explore(scenario))
 
 
+@pytest.mark.search
 def test_tasks_that_the_user_made_of_a_library_have_their_own_names_and_begin() -> None:
     report = str(explore(two_tasks_of_a_library))
     assert headings(report) == ["put#2"]
@@ -93,6 +98,7 @@ def test_tasks_that_the_user_made_of_a_library_have_their_own_names_and_begin() 
     assert "passes:  if put#1 begins before put#2 begins" in report
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("width", [64, 100])
 def test_the_star_of_a_long_text_stands_in_its_column(width: int) -> None:
     async def work() -> None:
@@ -109,11 +115,13 @@ def test_the_star_of_a_long_text_stands_in_its_column(width: int) -> None:
     assert stars == [heading.index(f"work#{number}") + 3 for number in (1, 2, 3, 4)]
 
 
+@pytest.mark.search
 def test_events_with_the_same_words_are_told_apart() -> None:
     said = r"(a timer .* fired) \(the second of two\) before \1 \(the first\)"
     assert re.search(said, str(explore(two_timers)))
 
 
+@pytest.mark.search
 def test_tasks_of_a_library_are_named_after_the_function_of_the_user_that_they_run() -> None:
     ended: list[int] = []
 
@@ -132,6 +140,7 @@ def test_tasks_of_a_library_are_named_after_the_function_of_the_user_that_they_r
     assert "in checkout#2 ended before the sleep of 0.05 s in checkout#1 ended" in report
 
 
+@pytest.mark.search
 def test_of_much_traffic_the_packets_are_drawn_where_they_were_sent() -> None:
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while data := await reader.read(99):
@@ -199,6 +208,7 @@ def test_a_value_is_not_cut_before_the_field_that_differs() -> None:
     assert "cents=2900" in report
 
 
+@pytest.mark.search
 def test_a_text_is_not_cut_before_the_letters_that_differ() -> None:
     report = drawn_replies("x" * 200 + "paid", "x" * 200 + "open")
     assert "paid'" in report

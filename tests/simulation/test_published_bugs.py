@@ -32,6 +32,7 @@ def test_what_a_tool_did_is_told(
     assert (result.cell(), result.is_found) == (cell, is_found)
 
 
+@pytest.mark.search
 def test_the_bug_of_wait_for_is_found_in_the_python_that_has_it() -> None:
     bug = next(bug for bug in BUGS if bug.name == "wait_for")
     _, error = with_effactor(bug, asyncio, 0, 30)

@@ -41,6 +41,7 @@ async def load(rows: int, sim: Simulation) -> int:
     return rows
 
 
+@pytest.mark.search
 def test_a_coroutine_function_without_actors_is_explored_and_replayed() -> None:
     failure = explore(lose_an_update, 50).failure
     assert failure is not None

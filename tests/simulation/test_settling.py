@@ -101,6 +101,7 @@ def a_register(sim: Simulation, heart: ActorRef[Any]) -> None:
         sim.run(history.free_ask(heart, Work(), operation=models.Read(), client="reader"))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("demand", [a_goal, something_that_was, no_leaks, a_register])
 def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: float) -> None:
@@ -112,6 +113,7 @@ def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: 
         assert verdict.ok, verdict
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("heart", HEARTS)
 def test_what_many_heartbeats_bring_is_waited_for(heart: type[Heart]) -> None:
     def scenario(sim: Simulation) -> None:
@@ -137,6 +139,7 @@ def test_a_core_that_has_healed_may_need_its_heartbeats_for_its_progress() -> No
 # ------------------------------------------------------------ what does not, does not
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("heart", HEARTS)
 def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], max_delay: float) -> None:
@@ -158,6 +161,7 @@ class Restless(Heart):
         return 0
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 def test_steps_without_an_end_at_one_moment_stay_a_livelock(max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:

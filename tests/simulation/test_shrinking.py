@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -> None:
     results = measured(range(26), seeds=1, limit=150, strategy="pos")
     assert len(results) >= 12
@@ -43,7 +43,7 @@ def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -
     assert share(results) >= 0.9  # of so few; 0.7 without reordering and without a search
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_changes_that_mean_nothing_are_undone() -> None:
     # All philosophers have their first fork: in which order they took it does not matter, and
     # what happened between can as well come when it does by default.
@@ -53,6 +53,7 @@ def test_changes_that_mean_nothing_are_undone() -> None:
         assert len(failure.deviations) == 4
 
 
+@pytest.mark.search
 def test_they_are_undone_beside_a_fault_too() -> None:
     def scenario(sim: Simulation) -> None:
         if buggify("everyone is hungry"):
@@ -67,6 +68,7 @@ def test_they_are_undone_beside_a_fault_too() -> None:
     assert again.deviations == failure.deviations
 
 
+@pytest.mark.search
 def test_what_is_left_breaks_the_same_property() -> None:
     for seed in range(5):
         broken: list[str] = []
@@ -83,6 +85,7 @@ def test_what_is_left_breaks_the_same_property() -> None:
         assert failure.error.name == broken[0]
 
 
+@pytest.mark.search
 def test_a_fault_that_plays_no_part_is_left_out() -> None:
     def scenario(sim: Simulation) -> None:
         account = sim.spawn(Account, "account")
@@ -97,6 +100,7 @@ def test_a_fault_that_plays_no_part_is_left_out() -> None:
         assert failure.deviations == ()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "pos", "pct"])
 def test_one_fault_is_left_of_many(strategy: str) -> None:
     faults = Faults(4, crash=True, pause=True, delay=True, slow=True, partition=True)
@@ -106,7 +110,7 @@ def test_one_fault_is_left_of_many(strategy: str) -> None:
         assert len(failure.deviations) == len(failure.faults) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_livelock_is_not_followed_by_a_search_for_runs_that_pass() -> None:
     runs = [0]
 
@@ -127,6 +131,7 @@ def test_a_livelock_is_not_followed_by_a_search_for_runs_that_pass() -> None:
     assert runs[0] == 4
 
 
+@pytest.mark.search
 def test_a_long_livelock_is_shrunk_in_fewer_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     @program
     def for_ever() -> Do[None]:
@@ -166,6 +171,7 @@ def overtaken_by_all(tasks: int, turns: int) -> Callable[[], Awaitable[None]]:
     return test
 
 
+@pytest.mark.search
 def test_shrinking_ends_with_its_time_and_the_report_says_so(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -178,6 +184,7 @@ def test_shrinking_ends_with_its_time_and_the_report_says_so(
     assert "shrinking reached its time limit" in failure.explain()
 
 
+@pytest.mark.search
 def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be_removed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -200,7 +207,7 @@ def test_after_the_budget_nothing_is_shrunk_and_no_run_that_passes_is_searched()
     assert trials_of.explained(smallest, 0, perf_counter()).passing == NO_CONTRAST
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_takes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -220,7 +227,7 @@ def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_tak
                 assert setup.repeat(Retracing(script, "places")).ok
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_shrinking_counts_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = [0]
 

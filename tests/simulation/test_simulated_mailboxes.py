@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from effactor import ActorRef
     from effactor.actors._ref import HowToStop
 
+pytestmark = pytest.mark.search
+
 PRODUCERS = 3
 MESSAGES = 4
 SCHEDULES = 16
@@ -113,7 +115,6 @@ def scenario_of(
     return scenario
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("failing", [False, True], ids=["", "failing"])
 @pytest.mark.parametrize("mode", [None, "graceful", "current", "now"])
 @pytest.mark.parametrize("order", get_args(Order))

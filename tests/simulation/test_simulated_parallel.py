@@ -106,6 +106,7 @@ def test_messages_of_one_run_to_one_actor_stay_in_order_whichever_branch_sends_t
     assert outcomes(gathering) == {("a", "b")}
 
 
+@pytest.mark.search
 def test_the_branches_of_a_zip_overtake_each_other_where_replies_do() -> None:
     assert outcomes(gathering_of_two) == {("a", "b"), ("b", "a")}
 
@@ -115,6 +116,7 @@ def test_a_timeout_beats_a_message_only_in_async_time() -> None:
     assert outcomes(timing_out, max_delay=math.inf) == {"Succeeded", "Timeout"}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [racing, gathering_of_two, timing_out])
 def test_a_run_with_branches_replays_from_its_token(scenario: Any) -> None:
     for seed in range(10):
@@ -124,6 +126,7 @@ def test_a_run_with_branches_replays_from_its_token(scenario: Any) -> None:
         assert again.trace == run.trace
 
 
+@pytest.mark.search
 def test_a_bug_that_one_order_of_branches_has_is_found_and_replayed() -> None:
     def scenario(sim: Simulation) -> None:
         assert racing(sim) == "a"
@@ -249,6 +252,7 @@ def test_an_ask_cycle_through_branches_is_found_when_nothing_else_is_left() -> N
     )
 
 
+@pytest.mark.search
 def test_a_report_of_thousands_of_branches_is_short() -> None:
     deep: Any = zip_(never(), never())
     for _ in range(3000):

@@ -110,6 +110,7 @@ def in_turn(sim: Simulation) -> list[str]:
     return [sim.run(checkout(inventory)), sim.run(checkout(inventory))]
 
 
+@pytest.mark.search
 def test_the_race_is_found_shrunk_and_replayed() -> None:
     verdict = explore(oversells, schedules=500)
     assert not verdict.ok
@@ -126,6 +127,7 @@ def test_the_race_is_found_shrunk_and_replayed() -> None:
         assert again.trace == failure.trace
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "exhaustive", "deviations", "portfolio"])
 def test_every_strategy_finds_the_race_and_passes_what_is_right(strategy: str) -> None:
     assert explore(oversells, 500, strategy=strategy).failure is not None
@@ -155,6 +157,7 @@ def two_tells(sim: Simulation) -> tuple[str, ...]:
     return tuple(sim.actor(log).seen)
 
 
+@pytest.mark.search
 def test_exhaustive_runs_every_order_and_each_sender_stays_in_order() -> None:
     seen: set[Any] = set()
 
@@ -169,6 +172,7 @@ def test_exhaustive_runs_every_order_and_each_sender_stays_in_order() -> None:
     assert all(o.index("a1") < o.index("a2") and o.index("b1") < o.index("b2") for o in seen)
 
 
+@pytest.mark.search
 def test_deviations_are_complete_level_by_level() -> None:
     verdict = explore(two_tells, 5000, strategy="deviations")
     assert verdict.exhausted
@@ -184,6 +188,7 @@ def test_equal_seeds_give_equal_runs_and_others_differ() -> None:
     assert len({run.digest for run in runs}) > 1
 
 
+@pytest.mark.search
 def test_a_run_replays_from_its_token() -> None:
     for seed in range(20):
         run = simulate(oversells, seed=seed)
@@ -238,7 +243,7 @@ def entropic(sim: Simulation) -> Any:
     return sim.run_all([draw(ref) for ref in refs])
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_a_token_gives_the_same_digest_in_other_processes_and_hash_seeds() -> None:
     outputs: set[str] = set()
     script = _CHILD.format(folder=os.getcwd(), file=__file__)  # noqa: PTH109
@@ -450,6 +455,7 @@ def test_a_goal_is_judged_when_everything_has_settled() -> None:
     assert (error.kind, error.name) == ("goal", "sold")
 
 
+@pytest.mark.search
 def test_a_sometimes_that_never_happens_is_a_finding() -> None:
     def scenario(sim: Simulation, wanted: list[str]) -> None:
         sim.sometimes(oversell_order(sim) == wanted, "wanted order")
@@ -616,6 +622,7 @@ def test_a_simulation_patches_nothing_for_other_threads() -> None:
 # ---------------------------------------------------------------- calling it
 
 
+@pytest.mark.search
 async def test_it_runs_inside_a_running_loop() -> None:
     task = asyncio.current_task()
     loop = asyncio.get_running_loop()
@@ -641,6 +648,7 @@ def test_a_program_can_be_simulated_directly() -> None:
     assert explore(free_sleep(5).then(pure("done"))).exhausted
 
 
+@pytest.mark.search
 def test_a_scenario_may_be_a_coroutine_function() -> None:
     async def set_up(system: ActorSystem) -> ActorRef[Any]:
         return await system.spawn(Inventory, "inventory")
@@ -760,6 +768,7 @@ def test_a_bad_token_says_what_is_wrong(token: str, reason: str) -> None:
         replay(oversells, token)
 
 
+@pytest.mark.search
 def test_a_token_that_no_longer_fits_is_non_determinism() -> None:
     failure = explore(oversells).failure
     assert failure is not None
@@ -779,6 +788,7 @@ def test_a_token_that_no_longer_fits_is_non_determinism() -> None:
     assert replay(changed, token) is not None
 
 
+@pytest.mark.search
 def test_the_report_fits_one_screen_and_says_everything() -> None:
     failure = explore(oversells).failure
     assert failure is not None
@@ -813,13 +823,14 @@ def draws(sim: Simulation) -> list[int]:
     return sim.run_all([drawn(inventory), drawn(inventory)])
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "exhaustive", "deviations", "portfolio"])
 def test_programs_that_draw_at_random_are_no_failure(strategy: str) -> None:
     for seed in range(5):
         assert explore(draws, 300, seed=seed, strategy=strategy).ok
 
 
+@pytest.mark.search
 def test_random_strategies_vary_what_programs_draw_and_continue() -> None:
     numbers: set[float] = set()
     verdict = explore(free_random().map(numbers.add), 20, strategy="random")
@@ -849,6 +860,7 @@ def test_the_broken_down_time_is_virtual_too() -> None:
     assert time.gmtime().tm_year > 2000
 
 
+@pytest.mark.search
 def test_a_verdict_says_its_numbers() -> None:
     assert str(explore(in_turn)) == (
         "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), all "
@@ -905,6 +917,7 @@ def test_a_scenario_that_forgets_to_run_its_program_is_told() -> None:
     assert "make the scenario `async def`" in str(simulate(forgets_to_await).error)
 
 
+@pytest.mark.search
 def test_sets_of_tasks_and_futures_do_not_depend_on_addresses() -> None:
     class Groups(Actor[str]):
         async def on_receive(self, message: str) -> list[Any]:
@@ -944,6 +957,7 @@ def test_sets_of_tasks_and_futures_do_not_depend_on_addresses() -> None:
     assert len(orders) == 1
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "exhaustive", "deviations", "portfolio"])
 def test_a_verdict_is_never_exhausted_where_chance_decides(strategy: str) -> None:
     verdict = explore(lambda _sim: random.random() and None, 20, strategy=strategy)

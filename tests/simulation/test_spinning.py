@@ -68,6 +68,7 @@ async def for_a_timer(sim: Simulation) -> int:
     return task.result()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [until_it_is_done, for_some_turns, for_a_timer])
 def test_a_scenario_that_spins_sees_what_happens_meanwhile(
     scenario: Callable[[Simulation], Awaitable[int]],
@@ -82,6 +83,7 @@ def test_a_scenario_that_spins_sees_what_happens_meanwhile(
     assert set(answers) == {1}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["portfolio", "exhaustive", "dpor"])
 def test_a_handler_that_spins_sees_what_others_do(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
@@ -128,6 +130,7 @@ def test_an_actor_that_pauses_does_not_spin() -> None:
     assert simulate(scenario).value
 
 
+@pytest.mark.search
 def test_a_long_program_does_not_wait_for_an_actor_that_pauses() -> None:
     began = asyncio.Event()
     long = pure(0)
@@ -176,6 +179,7 @@ class Overlapping(Actor[Get]):
         return self.n
 
 
+@pytest.mark.search
 def test_handlers_that_overlap_race_where_one_sleeps_for_no_time() -> None:
     def outcomes(strategy: str) -> set[int]:
         seen: set[int] = set()
@@ -191,6 +195,7 @@ def test_handlers_that_overlap_race_where_one_sleeps_for_no_time() -> None:
     assert outcomes("dpor") == outcomes("exhaustive") == {1, 2}
 
 
+@pytest.mark.search
 def test_a_handler_that_is_cancelled_while_it_sleeps_for_no_time_does_not_resume() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Overlapping, reentrant=True)
@@ -242,6 +247,7 @@ def test_a_task_that_spins_in_the_background_is_nobodys_concern() -> None:
     assert simulate(scenario).value == 3
 
 
+@pytest.mark.search
 def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> None:
     def outcomes(strategy: str) -> set[int]:
         seen: set[int] = set()
@@ -266,6 +272,7 @@ def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> N
     assert found == outcomes("exhaustive")
 
 
+@pytest.mark.search
 def test_pct_starves_no_task_beside_a_callback_that_repeats_until_the_task_ends() -> None:
     async def scenario() -> None:
         loop = asyncio.get_running_loop()

@@ -85,6 +85,7 @@ def right(sim: Simulation) -> None:
     assert [sim.actor(cell).value for cell in cells] == [1, 1]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ALL)
 def test_each_finds_a_race_that_its_token_replays(strategy: str) -> None:
     verdict = explore(lost_update, 300, strategy=strategy)
@@ -93,7 +94,7 @@ def test_each_finds_a_race_that_its_token_replays(strategy: str) -> None:
     assert isinstance(replay(lost_update, verdict.failure.token).error, AssertionError)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ALL)
 def test_each_passes_what_is_right_and_tries_the_same_again(strategy: str) -> None:
     verdict = explore(right, scaled(60), seed=7, strategy=strategy)
@@ -106,6 +107,7 @@ def tolerant(sim: Simulation) -> None:
     sim.run_all([increment(cell), increment(cell)])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["exhaustive", "dpor"])
 def test_what_enumerates_says_when_it_has_seen_all(strategy: str) -> None:
     verdict = explore(tolerant, 1000, strategy=strategy)
@@ -113,12 +115,14 @@ def test_what_enumerates_says_when_it_has_seen_all(strategy: str) -> None:
     assert not explore(tolerant, verdict.runs - 1, strategy=strategy).exhausted
 
 
+@pytest.mark.search
 def test_the_verdict_of_dpor_names_its_assumption() -> None:
     text = str(explore(tolerant, 300, strategy="dpor"))
     assert "all schedules tried if actors share no state: no failure" in text
     assert "all schedules tried" not in str(explore(tolerant, 2, strategy="dpor"))
 
 
+@pytest.mark.search
 def test_pct_promises_a_probability() -> None:
     verdict = explore(right, 200, strategy="pct(2)")
     (floor,) = verdict.floors.values()
@@ -131,13 +135,14 @@ def test_pct_promises_a_probability() -> None:
     assert not explore(right, 200, strategy="random").floors
 
 
+@pytest.mark.search
 def test_deviations_stop_at_their_bound() -> None:
     verdict = explore(right, 10_000, strategy="deviations(2)")
     assert (verdict.bound, verdict.exhausted) == (2, False)
     assert verdict.runs < explore(right, 10_000, strategy="deviations").runs
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", [*SAMPLING, "deviations", "dpor"])
 def test_a_timer_that_never_ends_starves_nobody(strategy: str) -> None:
     def heartbeat(sim: Simulation) -> None:
@@ -158,7 +163,7 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 # ------------------------------------------------------------ partial-order reduction
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
@@ -173,6 +178,7 @@ def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs
     assert comparison.total.full > 2 * comparison.total.reduced
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("seed", [20_004, 20_036, 100_978, 103_251, 202_904, 300_328])
 def test_dpor_misses_nothing_that_it_once_did(seed: int) -> None:
     comparison = Comparison(limit=400)
@@ -180,6 +186,7 @@ def test_dpor_misses_nothing_that_it_once_did(seed: int) -> None:
     assert (comparison.programs, comparison.wrong) == (1, [])
 
 
+@pytest.mark.search
 def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
     """The exhaustive search takes 10,296 runs for these nine."""
     outcomes: set[str] = set()
@@ -187,7 +194,7 @@ def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
     assert len(outcomes) == 9
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("seed", [7015, 8142])
 def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
     """Without wakeup sequences nearly half of those of the second program did."""
@@ -254,6 +261,7 @@ def earlier_timer_in_the_way(sim: Simulation) -> list[Program[Any, Any]]:
     return [first, one_by_one(free_now(), free_ask(ref, Double(), timeout=3.0))]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "make",
     [
@@ -283,6 +291,7 @@ def test_dpor_misses_nothing_where_timeouts_race(
     assert found["dpor"] == found["exhaustive"]
 
 
+@pytest.mark.search
 def test_dpor_exhausts_the_dining_philosophers() -> None:
     ate: list[bool] = []
     verdict = explore(philosophers(4, ate), 2000, strategy="dpor")
@@ -308,6 +317,7 @@ def independent(look: Callable[[Simulation, Any, Any], None]) -> int:
     return verdict.runs
 
 
+@pytest.mark.search
 def test_what_a_property_reads_makes_steps_depend_on_each_other() -> None:
     def nothing(sim: Simulation, a: Any, b: Any) -> None: ...
 
@@ -324,6 +334,7 @@ def test_what_a_property_reads_makes_steps_depend_on_each_other() -> None:
     assert 1 < independent(both) < independent(unsaid)
 
 
+@pytest.mark.search
 def test_a_property_over_two_actors_is_found_broken() -> None:
     def scenario(sim: Simulation) -> None:
         a, b = pair(sim)

@@ -80,7 +80,7 @@ class Account:
 # ------------------------------------------------------------------ sleeps and locks
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_lost_update_is_found_shown_and_replayed() -> None:
     async def scenario() -> None:
         account = Account()
@@ -100,7 +100,7 @@ def test_a_lost_update_is_found_shown_and_replayed() -> None:
     assert replays[0].digest == replays[1].digest
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("name", GUARDS)
 def test_a_lock_of_a_module_mends_a_lost_update(name: str) -> None:
     async def scenario() -> None:
@@ -133,7 +133,7 @@ def test_a_run_with_a_thread_does_not_claim_all_schedules() -> None:
     assert "not tried: thread switches other than at sleeps" in str(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["exhaustive", "dpor"])
 def test_others_may_run_between_two_locked_sections(strategy: Any) -> None:
     async def scenario() -> None:
@@ -155,7 +155,7 @@ def test_others_may_run_between_two_locked_sections(strategy: Any) -> None:
     assert not explore(scenario, strategy=strategy).ok
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("name", ["Condition", "Semaphore"])
 def test_others_may_run_where_the_standard_library_takes_a_lock_for_the_user(name: str) -> None:
     async def scenario() -> None:
@@ -190,6 +190,7 @@ def test_time_passes_while_a_thread_busy_waits(*, spins_on_lock: bool) -> None:
     assert simulate(scenario, max_steps=500).ok
 
 
+@pytest.mark.search
 def test_a_function_that_takes_a_lock_very_often_does_not_use_up_the_steps() -> None:
     def count() -> None:
         items = queue.Queue[int]()
@@ -205,7 +206,7 @@ def test_a_function_that_takes_a_lock_very_often_does_not_use_up_the_steps() -> 
     assert "further thread switches at calls that need not wait" in str(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_dpor_tries_both_orders_of_the_threads_of_two_actors() -> None:
     order: list[str] = []
     orders: set[str] = set()
@@ -252,6 +253,7 @@ def test_calls_that_overlap_have_threads_of_their_own() -> None:
     passes(scenario, 5)
 
 
+@pytest.mark.search
 def test_what_threads_give_to_the_loop_arrives_in_order() -> None:
     async def scenario() -> None:
         loop = asyncio.get_running_loop()
@@ -288,6 +290,7 @@ def test_a_thread_waits_for_a_queue(kind: Any) -> None:
     passes(scenario, 5)
 
 
+@pytest.mark.search
 def test_a_thread_that_was_notified_waits_for_the_lock_of_the_condition() -> None:
     async def scenario() -> None:
         items: list[str] = []
@@ -309,6 +312,7 @@ def test_a_thread_that_was_notified_waits_for_the_lock_of_the_condition() -> Non
     passes(scenario)
 
 
+@pytest.mark.search
 def test_a_callback_of_a_future_runs_in_the_worker_and_may_wait_for_the_loop() -> None:
     async def scenario() -> None:
         loop = asyncio.get_running_loop()
@@ -347,6 +351,7 @@ def test_a_wait_for_a_lock_times_out_on_virtual_time() -> None:
     assert simulate(scenario).value == (False, 60)
 
 
+@pytest.mark.search
 def test_a_timeout_that_only_guards_a_test_is_no_failure() -> None:
     def wait(loop: asyncio.AbstractEventLoop) -> None:
         asyncio.run_coroutine_threadsafe(asyncio.sleep(0.1), loop).result(timeout=0.5)
@@ -373,6 +378,7 @@ def test_endless_polling_is_a_livelock() -> None:
 # ------------------------------------------------------------------ the loop's thread waits
 
 
+@pytest.mark.search
 def test_the_loop_waits_for_a_lock_that_a_suspended_thread_holds() -> None:
     async def scenario() -> None:
         account = Account(LOCK)
@@ -402,7 +408,7 @@ def test_threads_run_and_tasks_do_not_while_the_loop_waits_for_a_future() -> Non
     assert "while the event loop waits" in str(verdict)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["portfolio", "exhaustive", "dpor"])
 def test_the_order_of_threads_is_a_choice_while_the_loop_waits(strategy: Any) -> None:
     async def scenario() -> None:
@@ -701,7 +707,7 @@ def get(path: str) -> int:
         return int(connection.getresponse().read())
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_a_def_endpoint_with_a_blocking_client_loses_an_update_unless_it_locks(
     *, is_locked: bool
@@ -730,7 +736,7 @@ def test_a_def_endpoint_with_a_blocking_client_loses_an_update_unless_it_locks(
         assert "an update is lost" in str(simulate(scenario).error)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_threads_share_the_only_connection_of_a_pool_of_redis() -> None:
     import redis
 
@@ -798,7 +804,7 @@ def test_a_loop_that_blocks_while_a_thread_waits_for_a_server_is_refused() -> No
 # ------------------------------------------------------------------ SQLite
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_others_may_run_between_two_statements() -> None:
     async def scenario() -> None:
         with closing(sqlite3.connect(":memory:", check_same_thread=False)) as connection:

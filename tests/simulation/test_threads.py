@@ -59,6 +59,7 @@ def test_a_function_sees_what_it_sees_in_a_real_thread(call: InThread) -> None:
     assert set(threading.enumerate()) <= set(before)
 
 
+@pytest.mark.search
 @each_way
 def test_the_start_and_the_end_of_a_call_are_choices(call: InThread) -> None:
     seen: set[str] = set()
@@ -77,6 +78,7 @@ def test_the_start_and_the_end_of_a_call_are_choices(call: InThread) -> None:
     assert seen == {"aAbB", "abAB", "abBA", "bBaA", "baBA", "baAB"}
 
 
+@pytest.mark.search
 def test_a_name_lookup_is_not_shown_as_a_thread() -> None:
     async def scenario() -> None:
         async with await asyncio.start_server(print, "example.com", 80):
@@ -87,6 +89,7 @@ def test_a_name_lookup_is_not_shown_as_a_thread() -> None:
     assert "the thread" not in report
 
 
+@pytest.mark.search
 def test_a_race_over_a_thread_is_shown_and_replayed() -> None:
     async def scenario() -> None:
         log: list[str] = []
@@ -122,6 +125,7 @@ def test_a_sleep_delays_what_the_function_sends_and_not_the_loop(call: InThread)
     assert simulate(scenario).value == [("timer", 10), ("half", 20), ("end", 40)]
 
 
+@pytest.mark.search
 def test_a_call_that_is_cancelled_before_it_began_never_runs() -> None:
     seen: set[tuple[bool, bool]] = set()
 
@@ -185,6 +189,7 @@ def test_anyio_keeps_its_limiter_and_its_cancellation() -> None:
     assert simulate(scenario).value == pytest.approx((20, 30, 31), abs=0.5)
 
 
+@pytest.mark.search
 def test_a_thread_tells_an_actor() -> None:
     class Log(Actor[str]):
         last = ""
@@ -228,7 +233,7 @@ def test_a_second_loop_in_a_thread_cannot_be_simulated() -> None:
     is_refused(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("is_swallowed", [False, True])
 def test_a_wait_in_c_does_not_hang(monkeypatch: pytest.MonkeyPatch, *, is_swallowed: bool) -> None:
     monkeypatch.setattr(handover, "THREAD_TIMEOUT", 0.2)

@@ -81,6 +81,7 @@ def test_what_is_written_can_be_read() -> None:
         assert decode(recording.encode(), "shop") == recording
 
 
+@pytest.mark.search
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []
     for number in (5, 50):
@@ -101,6 +102,7 @@ def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     assert abs(lengths[0] - lengths[1]) <= 3
 
 
+@pytest.mark.search
 def test_every_damage_is_noticed() -> None:
     token = failure_of(counter()).token
     scenario = counter()
@@ -153,6 +155,7 @@ STRANGE_FAULTS = st.builds(
 )
 
 
+@pytest.mark.search
 @given(st.lists(STRANGE_FAULTS, max_size=3), st.sampled_from((math.inf, 0)))
 def test_strange_faults_break_no_simulation(faults: list[RecordedFault], max_delay: float) -> None:
     script = Script((), tuple(faults))
@@ -163,6 +166,7 @@ def test_strange_faults_break_no_simulation(faults: list[RecordedFault], max_del
             assert isinstance(error, EffactorError | None)
 
 
+@pytest.mark.search
 def test_a_token_with_more_faults_than_can_be_replayed_is_refused() -> None:
     pauses = [RecordedFault("pause", f"/{n}", "step", 0) for n in range(1_001)]
     for faults in (pauses[:-1], [RecordedFault("drop", "/a", "step", n) for n in range(5_000)]):
@@ -194,6 +198,7 @@ def test_a_guided_replay_recognises_messages_once_however_many_were_lost(
     assert counts[0] == counts[1] > 0
 
 
+@pytest.mark.search
 def test_guided_replay_finds_the_same_events_in_a_changed_program() -> None:
     token = failure_of(counter()).token
     changed = counter(looks_first=True)
@@ -205,6 +210,7 @@ def test_guided_replay_finds_the_same_events_in_a_changed_program() -> None:
     assert guided.misaligned == 0
 
 
+@pytest.mark.search
 def test_guided_replay_finds_the_same_faults_in_a_changed_program() -> None:
     class Till(Actor[Any]):
         def __init__(self, *accounts: ActorRef[Any]) -> None:
@@ -226,6 +232,7 @@ def test_guided_replay_finds_the_same_faults_in_a_changed_program() -> None:
     assert again.misaligned == 0
 
 
+@pytest.mark.search
 def test_guided_replay_says_what_is_not_there_any_more() -> None:
     token = failure_of(counter()).token
 
@@ -237,6 +244,7 @@ def test_guided_replay_says_what_is_not_there_any_more() -> None:
     assert run.misaligned == 1
 
 
+@pytest.mark.search
 def test_strict_replay_refuses_a_fault_that_has_no_place_any_more() -> None:
     faults = Faults(restart=True)
     token = failure_of(counter(), faults=faults, strategy="deviations").token
@@ -248,6 +256,7 @@ def test_strict_replay_refuses_a_fault_that_has_no_place_any_more() -> None:
     assert isinstance(error, NonDeterminism)
 
 
+@pytest.mark.search
 def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
     def scenario(sim: Simulation) -> None:
         counter()(sim)
@@ -261,6 +270,7 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
     assert repr(replay(scenario, failure.token).error) == repr(failure.error)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", [math.inf, 0])
 def test_a_run_is_its_token(max_delay: float) -> None:
     kinds = ("crash", "restart", "pause", "drop", "delay", "reorder")
@@ -276,7 +286,7 @@ def test_a_run_is_its_token(max_delay: float) -> None:
         assert again.misaligned == 0
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("kind", ["crash", "drop", "restart"])
 def test_a_shrunk_fault_is_replayed_where_it_happened(kind: str) -> None:
     def scenario(sim: Simulation) -> None:

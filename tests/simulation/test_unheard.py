@@ -129,6 +129,7 @@ def test_what_somebody_heard_of_is_no_finding(scenario: Any) -> None:
     assert not verdict.allowed
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("strategy", "is_named"),
     [

@@ -247,16 +247,17 @@ def starts_well() -> None:
     Entity.may_fail_to_start = False
 
 
+@pytest.mark.search
 def test_no_message_is_lost_and_no_instance_overlaps_another() -> None:
     passes(workload)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_a_slow_store() -> None:
     passes(lambda sim: workload(sim, store=SlowStore()))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_a_failing_store() -> None:
     def scenario(sim: Simulation) -> Any:
         store = SlowStore()
@@ -266,18 +267,18 @@ def test_with_a_failing_store() -> None:
     passes(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_handlers_that_fail() -> None:
     passes(lambda sim: workload(sim, fails=0.3))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_starts_that_fail() -> None:
     Entity.may_fail_to_start = True
     passes(lambda sim: workload(sim, store=SlowStore(), fails=0.2))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_crashes() -> None:
     passes(lambda sim: workload(sim, store=SlowStore(), crashes=True, fails=0.1))
 
@@ -304,11 +305,11 @@ def test_a_crash_loses_the_messages_of_a_later_instance_too() -> None:
     assert simulate(scenario).value == [ActorStopped, ActorStopped]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_with_a_mailbox_of_one() -> None:
     passes(lambda sim: workload(sim, mailbox=MemoryMailbox(1), senders=5, messages=4))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_shared_store_in_memory() -> None:
     passes(lambda sim: workload(sim, store=MemoryRegistryStore(), deactivates=False), 100)

@@ -118,6 +118,7 @@ def test_whoever_wakes_or_cancels_a_task_and_lets_others_run_finds_that_it_resum
     assert outcomes(scenario) == {("cancelled", "woken", True)}
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["deviations", "pct", "portfolio"])
 def test_nobody_starves_while_another_counts_its_turns(strategy: str) -> None:
     async def scenario(_: Simulation) -> None:
@@ -189,6 +190,7 @@ def test_waiters_of_a_lock_get_it_in_the_order_they_came() -> None:
     assert outcomes(scenario) == {("a", "b", "c")}
 
 
+@pytest.mark.search
 def test_a_handler_is_overtaken_between_its_wake_up_and_its_next_step() -> None:
     """The waiter checks with `if` in place of `while`, and another takes what it was woken for."""
 
@@ -250,6 +252,7 @@ def test_sleeps_that_end_close_together_end_in_any_order(
     assert len(found) == orders
 
 
+@pytest.mark.search
 def test_a_timeout_that_guards_a_test_fails_only_if_something_hangs() -> None:
     async def guarded(lost: bool = False) -> None:  # noqa: FBT002
         event = asyncio.Event()
@@ -289,6 +292,7 @@ def test_who_sleeps_for_ever_can_be_cancelled() -> None:
     assert simulate(scenario).value
 
 
+@pytest.mark.search
 def test_a_token_holds_how_exact_sleeps_are() -> None:
     async def scenario(_: Simulation) -> None:
         log: list[Any] = []
@@ -310,6 +314,7 @@ def test_a_jitter_out_of_bounds_is_refused(jitter: Any) -> None:
 # ------------------------------------------------------------ names, and deadlocks
 
 
+@pytest.mark.search
 def test_tasks_are_named_after_their_coroutines_by_who_makes_them() -> None:
     names: set[tuple[str, ...]] = set()
 
@@ -328,6 +333,7 @@ def test_tasks_are_named_after_their_coroutines_by_who_makes_them() -> None:
     assert names == {(f"load#{n}/fetch#1", f"load#{n}/fetch#2") for n in (1, 2)}
 
 
+@pytest.mark.search
 def test_a_deadlock_of_tasks_says_who_holds_what_the_other_waits_for() -> None:
     async def transfer(one: asyncio.Lock, other: asyncio.Lock) -> None:
         async with one:

@@ -153,6 +153,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.search
 @settings(max_examples=150)
 @given(values)
 def test_a_value_comes_back_the_same(value: object) -> None:
@@ -291,6 +292,7 @@ print(values.loads('{"$effactor.agents:TaskStatus":"FAILED"}'))
 """
 
 
+@pytest.mark.process
 def test_a_script_and_its_module_agree_whatever_the_hash_seed(tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(SCRIPT)
 

@@ -228,11 +228,13 @@ def local_class() -> type[Exception]:
     return NoFunds
 
 
+@pytest.mark.search
 def test_a_local_class_is_kept_in_its_process() -> None:
     for cls in (local_class(), local_class()):
         assert type(round_trip(cls())) is cls
 
 
+@pytest.mark.search
 def test_a_local_class_that_does_not_exist_keeps_its_name_bases_and_text() -> None:
     text = VALUES.dumps(local_class()(5)).replace("NoFunds", "Gone")
     restored = round_trip(VALUES.loads(text))

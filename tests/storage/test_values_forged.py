@@ -213,6 +213,7 @@ FORGERIES = forgeries(
 )
 
 
+@pytest.mark.search
 @settings(max_examples=300)
 @given(FORGERIES)
 def test_no_forgery_touches_a_shared_object_or_raises_another_error(text: str) -> None:

@@ -144,6 +144,7 @@ def test_only_the_name_of_a_shared_object_is_stored_with_an_exception(holder: st
     assert SECRET not in SHARING.dumps_exit(Died(ValueError(HOLDERS[holder])))
 
 
+@pytest.mark.search
 def test_the_text_of_an_exception_lacks_the_str_of_a_shared_object() -> None:
     class Local(OSError):
         pass

@@ -520,6 +520,7 @@ def test_the_events_of_two_topics_reach_the_changelog_in_order() -> None:
     assert [Simulated(seed).run(body) for seed in range(3)] == [{"a": 40}] * 3
 
 
+@pytest.mark.search
 def test_two_workers_count_each_event_once_in_any_order() -> None:
     """One of them is cancelled in the midst of an event, and the other one gets it again."""
 

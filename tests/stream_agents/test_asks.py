@@ -321,6 +321,7 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
     assert world.run(body) == 3
 
 
+@pytest.mark.search
 @in_one_of_each
 def test_a_join_has_any_length_and_the_order_of_its_values(world: World) -> None:
     async def body(_: ActorSystem) -> Any:

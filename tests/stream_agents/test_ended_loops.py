@@ -486,6 +486,7 @@ async def test_a_loop_with_steps_cannot_continue_after_another_one(world: World)
             await reads.ask(2)
 
 
+@pytest.mark.search
 async def test_only_the_bad_event_of_a_concurrent_flat_map_is_a_dead_letter(world: World) -> None:
     broker = MemoryBroker()
     app = App("shop", broker=broker)

@@ -203,6 +203,7 @@ def test_what_a_stopped_worker_has_not_handled_goes_to_another(world: World) -> 
     assert world.run(body) == [("first", 1), ("second", 2), ("second", 3)]
 
 
+@pytest.mark.search
 def test_a_slow_event_goes_to_another_worker_and_fast_ones_do_not(world: World) -> None:
     """A worker has an event for 60 seconds; each that it has handled gives it more time."""
 
@@ -631,6 +632,7 @@ def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
     assert "group_by: many-groups handles 2 events at once" in world.run(body)
 
 
+@pytest.mark.search
 def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:
     """Members fail and leave in the midst of their events."""
 

@@ -195,7 +195,7 @@ def places(*brokers: str) -> list[Any]:
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=marks_of(world) if name == "memory" else pytest.mark.slow,
+            marks=marks_of(world) if name == "memory" else pytest.mark.process,
         )
         for world in ONE_OF_EACH
         for name in brokers
@@ -228,6 +228,7 @@ def simulated(request: pytest.FixtureRequest) -> Run:
 # ---------------------------------------------------------------- pairs
 
 
+@pytest.mark.search
 def test_a_backlog_and_a_restart_lose_no_pair_and_repeat_none(everywhere: Run) -> None:
     async def scenario(shop: Shop) -> None:
         for number in range(1, 31):
@@ -254,7 +255,7 @@ class Sent:
     then: str
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @settings(max_examples=scaled(15), deadline=None)
 @given(
     how=st.sampled_from(["inner", "left", "outer"]),
@@ -383,6 +384,7 @@ def test_an_ask_gets_the_reply_for_its_first_pair_and_a_tombstone_has_none(in_me
     in_memory(scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("is_left", [True, False])
 def test_steps_and_group_by_may_come_before_a_join(in_memory: Run, *, is_left: bool) -> None:
     async def scenario(shop: Shop) -> None:
@@ -406,7 +408,7 @@ def test_steps_and_group_by_may_come_before_a_join(in_memory: Run, *, is_left: b
     in_memory(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_values_of_a_serde_are_kept_as_their_bytes(simulated: Run) -> None:
     def serialize(names: set[str], context: Any) -> bytes:
         context.headers.append(("separator", b"\xff"))
@@ -755,6 +757,7 @@ def test_within_how_and_the_order_of_the_sides_may_change(run: Run) -> None:
     run(scenario)
 
 
+@pytest.mark.search
 def test_a_renamed_agent_or_another_topic_is_refused_before_anything_is_sent_on(run: Run) -> None:
     async def scenario(shop: Shop) -> None:
         await shop.order(1, "a", 0)
@@ -807,7 +810,7 @@ def test_offsets_that_were_reset_are_noticed_on_each_side(in_memory: Run, side: 
 # ---------------------------------------------------------------- costs
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_entries_of_a_join_do_not_grow_with_its_events(in_memory: Run) -> None:
     async def scenario(shop: Shop) -> None:
         sizes: list[int] = []
@@ -826,6 +829,7 @@ def test_the_entries_of_a_join_do_not_grow_with_its_events(in_memory: Run) -> No
     in_memory(scenario)
 
 
+@pytest.mark.search
 def test_the_search_for_partners_does_not_look_at_all_kept_events() -> None:
     comparisons = 0
 

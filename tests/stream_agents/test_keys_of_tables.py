@@ -198,6 +198,7 @@ def counting(found: list[float], keys: int = 1) -> Generator[None]:
     found.append(calls / keys)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("options", [{}, {"expires": 100}, {"windows": tumbling(60)}])
 def test_the_effort_for_a_key_does_not_grow_with_the_table(options: dict[str, Any]) -> None:
     async def effort(size: int) -> list[float]:

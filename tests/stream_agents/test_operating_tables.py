@@ -145,6 +145,7 @@ def test_others_write_and_read_the_topic_of_a_through() -> None:
     run(scenario)
 
 
+@pytest.mark.search
 def test_a_replay_is_noticed_after_a_dead_letter_was_sent_again() -> None:
     async def scenario(deployment: Deployment, broker: MemoryBroker) -> None:
         failing = Version(deployment, "key", table_key=int)
@@ -236,6 +237,7 @@ def test_a_key_type_with_other_fields_is_refused(fields: list[str]) -> None:
     run(scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("group_by", [None, "key"])
 def test_no_event_is_left_in_an_earlier_repartition_topic(group_by: str | None) -> None:
     async def scenario(deployment: Deployment, _: MemoryBroker) -> None:
@@ -256,6 +258,7 @@ def test_no_event_is_left_in_an_earlier_repartition_topic(group_by: str | None) 
     run(scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("group_by", [None, "key"])
 @pytest.mark.parametrize("through", [None, "other"])
 def test_no_event_is_left_in_the_topic_of_an_earlier_through(

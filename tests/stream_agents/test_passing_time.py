@@ -109,7 +109,7 @@ def broker(request: pytest.FixtureRequest) -> Any:
     return RedisBroker(url, prefix=f"{new_name()}:") if request.param == "redis_server" else url
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_backlog_is_counted_by_its_timestamps_and_all_of_it_ends_without_another_event(
     broker: Broker | str,
 ) -> None:
@@ -155,6 +155,7 @@ async def test_old_records_are_not_late_because_their_producer_is_slow(world: Wo
     assert site.closed == [Closed("a", OLD, 6), Closed("a", OLD + 60, 6)]
 
 
+@pytest.mark.search
 @simulated
 @pytest.mark.parametrize("skew", [0.9, 1.5])
 async def test_the_clocks_of_two_producers_may_differ_by_a_second(
@@ -458,6 +459,7 @@ async def test_the_windows_of_a_table_cannot_change(
     assert changed.seen == []
 
 
+@pytest.mark.search
 @simulated
 async def test_a_closed_window_stays_closed_when_late_grows(world: World) -> None:
     broker = MemoryBroker()

@@ -139,6 +139,7 @@ def test_the_owner_uses_the_keys_of_its_event_and_others_ask_or_read_a_copy(depl
     deploy(scenario)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("group_by", [None, "key"])
 def test_each_event_counts_once_while_workers_come_and_go(
     deploy: Deploy, group_by: str | None

@@ -54,7 +54,7 @@ class Seen:
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=pytest.mark.slow if name in SERVERS else marks_of(world),
+            marks=pytest.mark.process if name in SERVERS else marks_of(world),
         )
         for world in WORLDS
         for name in ("memory", "redis-model", "redis", "kafka")

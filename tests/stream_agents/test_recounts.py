@@ -16,6 +16,7 @@ from worlds import in_one_of_each
 
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamT, hopping
+import pytest
 
 if TYPE_CHECKING:
     from worlds import World
@@ -111,6 +112,7 @@ HAPPENINGS: Final = ["nothing", "fail", "hold", "hold", "deliver", "refuse", "ne
 any_step = st.builds(Step, st.sampled_from("abde"), st.integers(0, 60), st.sampled_from(HAPPENINGS))
 
 
+@pytest.mark.search
 @in_one_of_each
 @settings(max_examples=scaled(10))
 @given(st.lists(any_step, min_size=10, max_size=30), st.booleans())

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from effactor.topics import Broker, StoredDeadLetter
 
-pytestmark = pytest.mark.slow  # the serializers are not in the dependency group `test`
+pytestmark = pytest.mark.process  # the serializers are not in the dependency group `test`
 
 AVRO: Final = json.dumps(
     {"type": "record", "name": "User", "fields": [{"name": "city", "type": "string"}]}

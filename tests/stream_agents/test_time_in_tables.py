@@ -103,6 +103,7 @@ steps = st.tuples(
 )
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("way", ["group_by", "twice", "through", "topics and group_by"])
 @settings(max_examples=scaled(5))
 @given(st.lists(steps, min_size=3, max_size=6), st.booleans())
@@ -147,6 +148,7 @@ def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_on
     assert sorted(closed) == totals_of(views)
 
 
+@pytest.mark.search
 def test_a_source_whose_worker_hangs_is_not_idle() -> None:
     async def body() -> Any:
         broker, closed = MemoryBroker(), list[Any]()
@@ -168,6 +170,7 @@ def test_a_source_whose_worker_hangs_is_not_idle() -> None:
     assert simulated(body) == ([], [("a", 0, 2), ("a", 60, 1)])
 
 
+@pytest.mark.search
 def test_the_clock_is_the_least_of_the_sources_that_send_and_waits_for_no_other() -> None:
     async def body() -> Any:
         broker, closed = MemoryBroker(), list[Any]()
@@ -218,6 +221,7 @@ def test_those_who_write_to_the_topic_of_a_through_are_a_source_too() -> None:
     assert simulated(body) == [("a", EPOCH, 2)]
 
 
+@pytest.mark.search
 def test_windows_close_while_sources_are_never_empty_and_send_to_other_partitions() -> None:
     async def body() -> Any:
         app, closed = App("site"), list[Any]()
@@ -476,6 +480,7 @@ def test_on_window_close_uses_other_tables_with_the_key_of_its_window() -> None:
     simulated(body)
 
 
+@pytest.mark.search
 def test_keys_and_windows_continue_when_group_by_is_added() -> None:
     broker = MemoryBroker()
     closed: list[Any] = []

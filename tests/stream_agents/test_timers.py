@@ -70,6 +70,7 @@ async def test_the_calls_of_a_leader_do_not_overlap(world: World) -> None:
     assert "".join(marks) == "()()()"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("on_leader", [False, True])
 def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> None:
     calls: list[datetime] = []
@@ -122,7 +123,7 @@ asyncio.run(app.serve(lambda _: None))
 """
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("kind", ["Redis", "Kafka"])
 def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
     kind: str, request: pytest.FixtureRequest, tmp_path: Path

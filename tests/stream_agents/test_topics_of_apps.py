@@ -34,8 +34,8 @@ Run = Callable[[Callable[[Connect], Any]], Any]
 @pytest.fixture(
     params=[
         "memory",
-        pytest.param("model", marks=pytest.mark.redis_model),
-        pytest.param("redis", marks=pytest.mark.slow),
+        pytest.param("model", marks=pytest.mark.campaign),
+        pytest.param("redis", marks=pytest.mark.process),
     ]
 )
 def run(request: pytest.FixtureRequest) -> Run:
@@ -445,7 +445,7 @@ def test_a_group_with_another_number_of_partitions_hides_no_events_from_the_firs
     assert run(scenario) == list(range(8))
 
 
-@pytest.mark.redis_model
+@pytest.mark.campaign
 @pytest.mark.parametrize("restorer", ["worker", "sender"])
 def test_an_agent_gets_what_was_sent_after_the_server_lost_its_group(restorer: str) -> None:
     async def scenario() -> list[list[int]]:

@@ -276,6 +276,7 @@ async def test_lists_count_once_wherever_their_worker_is_killed(world: World, li
             assert Counter(heard) == {"a": 6, "d": 6}
 
 
+@pytest.mark.search
 @in_one_world
 async def test_lists_count_once_while_workers_come_and_go(world: World, connect: Connect) -> None:
     keys = "abde"  # one in each partition

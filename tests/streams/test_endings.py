@@ -34,6 +34,7 @@ def now() -> float:
     return asyncio.get_running_loop().time()
 
 
+@pytest.mark.search
 @given(NUMBERS, NUMBERS)
 def test_the_steps_do_what_those_of_lists_do(left: list[int], right: list[int]) -> None:
     def items(stream: Stream[Any, Any]) -> Any:
@@ -133,6 +134,7 @@ async def test_recover_with_takes_failures_and_only_refined_exceptions(system: A
         await system.run_free(twice.to_list())
 
 
+@pytest.mark.search
 def test_a_stream_can_reconnect_for_ever() -> None:
     def connect(_error: object = None) -> Stream[int]:
         once = stream_of([1, 0]).map(lambda n: 1 // n)
@@ -187,7 +189,7 @@ async def is_cancelled_anywhere(sim: Simulation) -> None:
     assert finalized.count("outer") == 1 or not sources[0].opened
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_in_any_order_all_is_closed_once_after_a_cancellation() -> None:
     verdict = explore(is_cancelled_anywhere, schedules=scaled(60))
     assert verdict.ok, verdict

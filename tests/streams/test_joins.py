@@ -57,6 +57,7 @@ hows = st.sampled_from(["inner", "left", "outer"])
 events = st.lists(st.tuples(st.sampled_from(["a", "b", None]), st.integers(0, 12)), max_size=25)
 
 
+@pytest.mark.search
 @given(events, st.lists(st.booleans(), min_size=25), st.integers(0, 5), st.integers(0, 5), hows)
 def test_a_join_returns_the_pairs_of_a_loop_over_all_items_that_are_not_late(
     arriving: list[tuple[str | None, int]], sides: list[bool], within: int, late: int, how: How
@@ -81,6 +82,7 @@ def test_a_join_returns_the_pairs_of_a_loop_over_all_items_that_are_not_late(
     assert len(pairs) == 0
 
 
+@pytest.mark.search
 @in_one_of_each
 @given(left=events, right=events, within=st.integers(0, 5), how=hows)
 def test_streams_are_joined_in_any_order_of_arrival(

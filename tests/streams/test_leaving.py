@@ -139,7 +139,7 @@ async def wild(sim: Simulation) -> None:
         assert source.closed == source.opened
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_no_order_of_events_loses_an_item_or_leaves_a_source_open() -> None:
     verdict = explore(wild, schedules=300, max_delay=100)
     assert verdict.ok, verdict

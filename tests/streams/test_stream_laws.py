@@ -75,6 +75,7 @@ def test_map_keeps_identity_and_composition(world: World, stream: Stream[int]) -
     assert twice == once == [size(item) for item in items]
 
 
+@pytest.mark.search
 @in_all
 @quick
 @given(streams, functions, functions)
@@ -99,6 +100,7 @@ def is_within(part: Sequence[Any], whole: Sequence[Any]) -> bool:
     return all(item in rest for item in part)
 
 
+@pytest.mark.search
 @in_all
 @quick
 @given(streams, streams, streams)
@@ -116,6 +118,7 @@ def test_merge_keeps_all_items_and_the_order_of_each_stream(
     assert alone == parts[0]
 
 
+@pytest.mark.search
 @in_all
 @quick
 @given(streams, st.integers(1, 4), st.sampled_from([None, 0.5, 2, 6]))
@@ -129,6 +132,7 @@ def test_batch_splits_the_items_into_full_lists(
         assert all(len(batch) == size for batch in batches[:-1])
 
 
+@pytest.mark.search
 @in_all
 @quick
 @given(streams, st.integers(1, 4))

@@ -73,8 +73,8 @@ def brokers(*names: str) -> list[ParameterSet]:
     return [
         pytest.param((_LIVE, "memory"), id="memory"),
         pytest.param((_SIMULATED, "memory"), id="simulated"),
-        pytest.param((_SIMULATED, "redis-model"), id="redis-model", marks=pytest.mark.slow),
-        *(pytest.param((_LIVE, name), id=name, marks=pytest.mark.slow) for name in names),
+        pytest.param((_SIMULATED, "redis-model"), id="redis-model", marks=pytest.mark.process),
+        *(pytest.param((_LIVE, name), id=name, marks=pytest.mark.process) for name in names),
     ]
 
 

@@ -228,7 +228,7 @@ SLOW: Final = {"queued", "tasks", "simulated-1", "simulated-placed"}
 
 def marks_of(world: World) -> list[pytest.MarkDecorator]:
     """Return the marks of a test in a world."""
-    return [pytest.mark.slow] if world.name in SLOW else []
+    return [pytest.mark.search] if world.name in SLOW else []
 
 
 def _in(worlds: list[World]) -> list[ParameterSet]:

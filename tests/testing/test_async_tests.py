@@ -26,6 +26,7 @@ class Bank:
 """
 
 
+@pytest.mark.search
 def test_function_fixtures_are_made_anew_and_ended_for_each_schedule(session: Session) -> None:
     body = """
 import asyncio, contextvars, os, pytest_asyncio
@@ -72,6 +73,7 @@ def test_made():
     session(body).assert_outcomes(passed=3)
 
 
+@pytest.mark.search
 def test_fixtures_may_use_the_simulation(session: Session) -> None:
     body = """
 @pytest.fixture
@@ -86,6 +88,7 @@ def test_counts(sim, counter):
     result.stdout.fnmatch_lines(["*add_one#2 began before add_one#1 received the reply*"])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
 def test_all_async_tests_of_a_suite_are_explored_on_request(
     session: Session, pytester: pytest.Pytester, mode: tuple[str, str]
@@ -132,6 +135,7 @@ def test_runs(): assert (len(runs) > 3) == EXPLORED
     session(body, *mode, *command_of(result)).assert_outcomes(failed=1)
 
 
+@pytest.mark.process
 def test_a_test_that_cannot_be_simulated_runs_as_usual_and_is_counted(session: Session) -> None:
     body = """
 import asyncio, os, socket, unittest, pytest_asyncio
@@ -211,6 +215,7 @@ async def test_asks(): os.system("")
     )
 
 
+@pytest.mark.search
 def test_a_decorator_or_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
     body = f"""{BANK}
 async def pay_twice():
@@ -245,6 +250,7 @@ async def test_nested(loop): loop.run_until_complete(pay_twice())
     result.stdout.fnmatch_lines(["E *90 == 80", "E *90 == 80", "E *loop.run_until_complete at *"])
 
 
+@pytest.mark.search
 def test_a_global_lock_is_not_bound_to_the_loop_of_one_schedule(session: Session) -> None:
     body = """
 import asyncio
@@ -262,6 +268,7 @@ async def test_uses(): await asyncio.gather(use(), use())
     session(body, FEW).assert_outcomes(passed=2)
 
 
+@pytest.mark.process
 def test_the_counts_of_many_tests_are_short_also_with_several_processes(session: Session) -> None:
     body = """
 import asyncio, os
@@ -287,6 +294,7 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
     )
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("options", "failed"),
     [
@@ -324,6 +332,7 @@ def failures(result: pytest.RunResult) -> set[str]:
     return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
 
 
+@pytest.mark.search
 def test_a_failure_is_reported_unless_it_comes_from_repeating_the_test(session: Session) -> None:
     body = """
 import asyncio, itertools, random
@@ -381,6 +390,7 @@ async def test_set_and_race():
     )
 
 
+@pytest.mark.search
 def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
     body = f"""{BANK}
 import logging, unittest
@@ -406,6 +416,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
 
 
+@pytest.mark.process
 def test_an_attempt_that_is_abandoned_leaves_nothing_behind(session: Session) -> None:
     body = """
 import asyncio, gc, logging, os, socket, warnings
@@ -432,6 +443,7 @@ def test_next(): gc.collect()
     assert result.stdout.str().count("WARNING  root") == 1
 
 
+@pytest.mark.search
 def test_the_limit_of_pytest_timeout_ends_the_search_and_not_the_test(session: Session) -> None:
     body = """
 import asyncio
@@ -443,6 +455,7 @@ async def test_many(): await asyncio.gather(*[asyncio.sleep(0.01) for _ in range
     session(body, *AUTO, *options).assert_outcomes(passed=1)
 
 
+@pytest.mark.search
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
     body = """
 import anyio
@@ -463,7 +476,7 @@ async def test_sleeps(group):
     result.assert_outcomes(passed=1, deselected=1)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize(
     "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
 )
@@ -502,6 +515,7 @@ async def test_waits(database): await asyncio.Event().wait()
     result.stdout.no_fnmatch_line("*def run_test*")
 
 
+@pytest.mark.search
 def test_a_failing_fixture_does_not_hide_the_failure_of_the_test(session: Session) -> None:
     body = """
 @pytest.fixture
@@ -520,6 +534,7 @@ async def test_passes(fails): ...
     result.stdout.fnmatch_lines(["E *AssertionError: the test's", "E *ValueError: the fixture's"])
 
 
+@pytest.mark.search
 def test_a_sleep_of_a_decorated_test_is_on_time_and_that_of_a_fixture_is_not(
     session: Session,
 ) -> None:

@@ -110,6 +110,7 @@ def failure_of(verdict: Verdict) -> Failure:
 # ------------------------------------------------------------ the design's test (1)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("seed", range(scaled(1)))
 def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
     async def check(outcome: Succeeded[list[str]], system: ActorSystem) -> None:
@@ -127,6 +128,7 @@ def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
     assert str(verdict).startswith(f"crash sweep with {verdict.runs} runs (seed {seed}): no fail")
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("fault", [None, "no stable ids", "a plain tell"])
 def test_it_finds_a_fault_of_the_performer(
     fault: str | None, monkeypatch: pytest.MonkeyPatch
@@ -151,6 +153,7 @@ def test_it_finds_a_fault_of_the_performer(
         assert "died after it stored the result of the step `tell " in str(verdict)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("module", "name"), [(random, "random"), (time, "time")], ids=["random", "time"]
 )
@@ -164,6 +167,7 @@ def test_it_finds_a_program_that_is_not_deterministic(module: object, name: str)
     assert "the process died after" in failure.explain()
 
 
+@pytest.mark.search
 def test_it_explains_a_call_that_is_not_idempotent_and_its_token_replays_it() -> None:
     failure = failure_of(charged_once(checkout, seed=3))
     step = "the step `call Provider.charge('ada')`"
@@ -181,10 +185,12 @@ def test_it_explains_a_call_that_is_not_idempotent_and_its_token_replays_it() ->
         charged_once(careful, token="crash-99.0-down-0-seed-0")  # noqa: S106
 
 
+@pytest.mark.search
 def test_a_call_that_uses_its_key_passes() -> None:
     assert charged_once(careful)
 
 
+@pytest.mark.search
 def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> None:
     failure = failure_of(charged_once(hasty))
     assert "was down for 6 s" in failure.deviations[0]
@@ -193,6 +199,7 @@ def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> Non
     assert charged_once(hasty, max_downtime=2)  # with 3, a repeated call ends too late
 
 
+@pytest.mark.search
 def test_a_downtime_fires_the_last_timeout_too() -> None:
     @program
     def waiting() -> Do[None, Timeout]:
@@ -214,6 +221,7 @@ class Work(Message[None]):
     pass
 
 
+@pytest.mark.search
 def test_a_dead_process_does_nothing_more() -> None:
     log: list[str] = []
     seen: set[tuple[str, ...]] = set()
@@ -269,6 +277,7 @@ def test_a_step_of_a_dead_process_does_not_continue_after_the_check() -> None:
     assert provider.charges == ["ada"]
 
 
+@pytest.mark.search
 def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatch) -> None:
     """As in pydantic-ai, the clean-up awaits, and then needs the context of its task."""
     variable = ContextVar[int]("variable")
@@ -296,6 +305,7 @@ def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatc
     assert (heard, sys.unraisablehook) == ([], heard.append)
 
 
+@pytest.mark.search
 def test_signals_are_stored_once_and_again_continues_with_another_program() -> None:
     @program
     def second(first: int) -> Do[list[int]]:
@@ -332,6 +342,7 @@ def ends(how: str) -> Do[None, Any]:
     return None
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("how", "error"),
     [
@@ -387,6 +398,7 @@ def test_a_check_that_lacks_its_decorator_does_not_pass() -> None:
     assert "check is a generator, and has not run; add @program" in str(failure.error)
 
 
+@pytest.mark.search
 def test_a_fake_that_is_not_reset_is_named_as_the_cause() -> None:
     runs: list[object] = []
 
@@ -419,17 +431,20 @@ def test_a_wrong_argument_is_raised(arguments: dict[str, Any], text: str) -> Non
         crash_sweep(**given)
 
 
+@pytest.mark.search
 def test_a_bare_assert_of_pytest_shows_the_error_and_the_token() -> None:
     verdict = charged_once(checkout)
     with pytest.raises(AssertionError, match=rf"check returned False.*{failure_of(verdict).token}"):
         assert verdict.ok
 
 
+@pytest.mark.search
 async def test_it_works_inside_of_a_running_loop() -> None:
     verdict = crash_sweep(ends("well"), setup={0: 0}.clear)  # it has no signature
     assert verdict.ok
 
 
+@pytest.mark.process
 def test_it_does_not_import_pytest() -> None:
     code = (
         "from effactor.interpreters import crash_sweep; import sys; exit('pytest' in sys.modules)"

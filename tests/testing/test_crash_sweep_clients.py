@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from effactor import Program
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.search
 
 outside: dict[str, Any] = {}
 

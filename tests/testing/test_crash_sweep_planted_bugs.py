@@ -40,6 +40,8 @@ from effactor.schedules import recurs
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+pytestmark = pytest.mark.search
+
 PRICE = 500
 DAY = 86_400
 

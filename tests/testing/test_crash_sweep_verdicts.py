@@ -52,6 +52,7 @@ def approval() -> Do[str, Timeout]:
 # ------------------------------------------------------------ signals
 
 
+@pytest.mark.search
 def test_a_signal_comes_before_and_after_its_timeout_also_while_the_process_is_down() -> None:
     def outcome_of(arrival: str) -> object:
         outcomes: list[object] = []
@@ -63,6 +64,7 @@ def test_a_signal_comes_before_and_after_its_timeout_also_while_the_process_is_d
     assert outcome_of("restart") == Succeeded("expired")
 
 
+@pytest.mark.search
 def test_the_search_lets_a_signal_come_at_both_ends_of_a_downtime(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -95,6 +97,7 @@ async def wait_for_ever() -> int:
     return await asyncio.Future[int]()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("how", ["alone", "beside a step", "with reminders"])
 def test_a_run_that_would_wait_for_ever_gets_its_signal_at_last(how: str) -> None:
     outcomes: list[object] = []
@@ -122,6 +125,7 @@ def test_a_heartbeat_does_not_keep_a_signal_from_a_run_that_waits_for_it() -> No
     assert times == [0]
 
 
+@pytest.mark.search
 def test_without_late_signals_the_verdict_names_the_timeout_and_its_branch() -> None:
     verdict = crash_sweep(approval(), signals={"approved": 1}, late_signals=False, cancel=False)
     timeout, branch, signals, cancellation, *_ = verdict.left_out
@@ -132,6 +136,7 @@ def test_without_late_signals_the_verdict_names_the_timeout_and_its_branch() -> 
     assert cancellation == "not tried: cancellation, because of cancel=False"
 
 
+@pytest.mark.search
 def test_with_late_signals_all_is_reached_but_the_verdict_claims_no_proof() -> None:
     verdict = crash_sweep(approval(), signals={"approved": 1})
     assert "never reached" not in str(verdict)
@@ -139,6 +144,7 @@ def test_with_late_signals_all_is_reached_but_the_verdict_claims_no_proof() -> N
     assert not verdict.exhausted
 
 
+@pytest.mark.search
 def test_the_signals_that_cancelled_runs_leave_unread_are_not_logged(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -166,6 +172,7 @@ def test_it_names_a_recovery_and_a_finalizer_that_never_ran() -> None:
     ]
 
 
+@pytest.mark.search
 def test_the_lines_before_an_again_count_as_reached() -> None:
     @program
     def rounds(left: int) -> Do[Again | None]:
@@ -177,6 +184,7 @@ def test_the_lines_before_an_again_count_as_reached() -> None:
     assert "never reached" not in str(crash_sweep(rounds(1), token=NO_CRASH))
 
 
+@pytest.mark.search
 def test_it_says_that_it_has_left_out_the_later_rounds_of_a_step_that_polls() -> None:
     async def poll() -> None:
         for _ in range(30):
@@ -189,6 +197,7 @@ def test_it_says_that_it_has_left_out_the_later_rounds_of_a_step_that_polls() ->
     assert "more than 25 rounds" in str(crash_sweep(main(), token=NO_CRASH))
 
 
+@pytest.mark.search
 def test_the_downtimes_are_tried_only_in_the_first_round_of_a_loop() -> None:
     @program
     def main(rounds: int) -> Do[None]:
@@ -203,6 +212,7 @@ def test_the_downtimes_are_tried_only_in_the_first_round_of_a_loop() -> None:
 # ------------------------------------------------------------ cancellation
 
 
+@pytest.mark.search
 def test_a_check_that_demands_a_finished_run_sees_no_cancelled_one() -> None:
     def check(outcome: Succeeded[str]) -> bool:
         return outcome.value == "expired"
@@ -212,6 +222,7 @@ def test_a_check_that_demands_a_finished_run_sees_no_cancelled_one() -> None:
     assert "not tried: cancellation, because the check rejects" in str(verdict)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("cancel", [True, False])
 def test_an_invariant_sees_cancelled_runs_unless_that_is_switched_off(cancel: bool) -> None:
     outcomes: list[object] = []
@@ -247,6 +258,7 @@ def version(change: str) -> Callable[[int], Any]:
     return buy
 
 
+@pytest.mark.search
 def test_a_run_that_new_code_would_leave_stuck_fails_the_sweep_with_the_reason() -> None:
     failure = crash_sweep(version("")(0), upgrade=[version("inserted")]).failure
     assert failure is not None
@@ -255,6 +267,7 @@ def test_a_run_that_new_code_would_leave_stuck_fails_the_sweep_with_the_reason()
     assert "the next process had the code of upgrade=" in failure.deviations
 
 
+@pytest.mark.search
 def test_a_change_behind_free_patched_passes() -> None:
     verdict = crash_sweep(version("")(1), upgrade=[version("patched")], max_downtime=0)
     assert verdict.ok, str(verdict)
@@ -275,6 +288,7 @@ def test_an_upgrade_that_would_change_nothing_is_refused(upgrade: Any, text: str
         crash_sweep(version("")(0), upgrade=upgrade)
 
 
+@pytest.mark.search
 def test_an_upgrade_of_only_a_helper_is_named_as_not_tried() -> None:
     helper = version("")
 
@@ -286,6 +300,7 @@ def test_an_upgrade_of_only_a_helper_is_named_as_not_tried() -> None:
     assert "not tried: the new code" in str(verdict)
 
 
+@pytest.mark.search
 def test_a_signal_comes_late_although_the_program_first_waits_for_another() -> None:
     @program
     def order() -> Do[Any, Any]:
@@ -353,6 +368,7 @@ def test_it_audits_a_program_without_a_source_file() -> None:
     assert "the order of a set at <cell>:3" in str(crash_sweep(names["main"](), token=NO_CRASH))
 
 
+@pytest.mark.search
 def test_the_sweep_puts_back_all_that_it_has_replaced() -> None:
     def replaced() -> list[object]:
         return [hash, dict(vars(set)), type(iter({"a", "b"})), sys.gettrace(), sys.getprofile()]

@@ -2,6 +2,9 @@
 
 import subprocess
 import sys
+import pytest
+
+pytestmark = pytest.mark.process
 
 
 def test_without_hypothesis_the_error_says_what_to_install() -> None:

@@ -22,6 +22,7 @@ assert explored_item, session_summary
 # ------------------------------------------------------------------------ running
 
 
+@pytest.mark.search
 def test_each_schedule_sees_its_own_log_and_output_alone(session: Session) -> None:
     body = """
 import logging
@@ -40,6 +41,7 @@ def test_output(sim, capsys):
     session(body, "--effactor-schedules=20").assert_outcomes(passed=2)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("options", [(), ("-pno:cacheprovider",)], ids=["cache", "no cache"])
 def test_a_failing_search_writes_its_page_and_prints_the_path(
     session: Session, options: tuple[str, ...]
@@ -66,6 +68,7 @@ def test_pytest_finds_the_plugin_by_its_entry_point() -> None:
     assert callable(import_module(value).pytest_addoption)
 
 
+@pytest.mark.search
 def test_a_test_runs_in_many_schedules(session: Session) -> None:
     body = """
 seen = []
@@ -84,7 +87,7 @@ def test_how_many():
     session(body, "--effactor-strategy=portfolio").assert_outcomes(passed=3)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_default_number_is_as_stated(session: Session) -> None:
     body = """
 runs = []
@@ -95,6 +98,7 @@ def test_b(): assert len(runs) == 1000 + 11  # the audit runs one in a hundred, 
     session(body).assert_outcomes(passed=2)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
 def test_an_async_test_runs_in_the_simulation(session: Session, mode: tuple[str, str]) -> None:
     body = """
@@ -127,6 +131,7 @@ async def test_without_sim():
     result.stdout.fnmatch_lines(["*AssertionError: as it should*"])
 
 
+@pytest.mark.search
 def test_a_failure_is_told_in_one_screen_with_the_command_that_replays_it(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -160,6 +165,7 @@ def test_counts(sim):
     assert len(kept(pytester)) == 1
 
 
+@pytest.mark.search
 def test_a_test_that_ends_the_process_fails_like_any_other(session: Session) -> None:
     result = session("""
 import os, sys
@@ -176,6 +182,7 @@ def test_leaves(sim): os._exit(0)
     )
 
 
+@pytest.mark.search
 def test_skipping_in_a_schedule_skips_the_test(session: Session, pytester: pytest.Pytester) -> None:
     body = """
 def test_skips(sim): pytest.skip("not today")
@@ -203,6 +210,7 @@ def test_once(): assert runs == [1]
 # ------------------------------------------------------------------------ options
 
 
+@pytest.mark.search
 def test_the_command_line_wins_over_the_mark_and_that_over_the_file(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -220,6 +228,7 @@ def test_runs(): assert len(runs) == EXPECTED
     with_option.assert_outcomes(passed=3)
 
 
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("argument", "said"),
     [
@@ -254,6 +263,7 @@ def test_plain(): ...
     session(body).assert_outcomes(passed=2)
 
 
+@pytest.mark.search
 def test_a_wrong_mark_is_refused(session: Session) -> None:
     body = """
 @pytest.mark.explore(schedule=5)
@@ -275,6 +285,7 @@ def test_nothing(): ...
     assert "must be async or use the fixture sim" in said
 
 
+@pytest.mark.search
 def test_a_token_of_another_test_is_refused(session: Session) -> None:
     body = "def test_a(sim): assert lose(sim) == 2\n"
     command = command_of(session(body))
@@ -283,7 +294,7 @@ def test_a_token_of_another_test_is_refused(session: Session) -> None:
     result.stdout.fnmatch_lines(["*does not belong to the scenario 'test_b'*"])
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_processes_share_the_schedules_of_a_test(session: Session) -> None:
     body = """
 @pytest.mark.parametrize("k", [2])
@@ -325,6 +336,7 @@ def test_steps(sim):
 # ------------------------------------------------------------------------ refusals
 
 
+@pytest.mark.search
 def test_what_certainly_breaks_is_refused(session: Session) -> None:
     body = """
 from hypothesis import given, strategies as st
@@ -344,6 +356,7 @@ def test_given(sim, n): ...
     assert "HealthCheck" not in said
 
 
+@pytest.mark.search
 def test_state_that_schedules_share_is_suspected_when_the_replay_differs(session: Session) -> None:
     body = """
 runs = []
@@ -364,6 +377,7 @@ MENDED = "def test_counts(sim): assert lose(sim) >= 1\n"
 OTHER = "def test_counts(sim): assert lose(sim, 1) == 1\n"
 
 
+@pytest.mark.search
 def test_a_token_is_replayed_first_until_it_is_fixed_and_dropped_on_request(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -390,6 +404,7 @@ def test_a_token_is_replayed_first_until_it_is_fixed_and_dropped_on_request(
     session(MENDED, FEW).stdout.no_fnmatch_line("*saved token*")
 
 
+@pytest.mark.search
 def test_a_token_that_does_not_fit_any_more_is_loud(session: Session) -> None:
     session(COUNTS).assert_outcomes(failed=1)
     result = session(OTHER, FEW)
@@ -397,6 +412,7 @@ def test_a_token_that_does_not_fit_any_more_is_loud(session: Session) -> None:
     result.stdout.fnmatch_lines(["*DOES NOT MATCH THE CHANGED CODE: 1 of its 1 deviations*"])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("content", "said"),
     [
@@ -427,6 +443,7 @@ def test_what_is_no_token_is_told_and_does_not_stop_the_test(
     result.stdout.fnmatch_lines([f"*{said}"])
 
 
+@pytest.mark.search
 def test_a_token_of_another_max_delay_is_not_held_against_the_test(session: Session) -> None:
     body = """
 from effactor import free_ask
@@ -465,6 +482,7 @@ def test_world(world): world.run(scenario)
 """
 
 
+@pytest.mark.search
 def test_a_session_in_which_something_never_happens_is_red(session: Session) -> None:
     result = session(SOMETIMES.replace("WANTED", "5"))
     result.assert_outcomes(passed=5, errors=2)
@@ -477,7 +495,7 @@ def test_a_session_in_which_something_never_happens_is_red(session: Session) -> 
     assert session(SOMETIMES.replace("WANTED", "4")).ret == pytest.ExitCode.OK
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_workers_keep_all_tokens_and_know_together_what_never_happened(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -499,6 +517,7 @@ def test_counts(sim, k):
     ]
 
 
+@pytest.mark.search
 def test_a_failed_test_says_nothing_of_what_it_had_no_time_for(session: Session) -> None:
     body = """
 def test_stops_early(sim):
@@ -510,7 +529,7 @@ def test_stops_early(sim):
     result.stdout.no_fnmatch_line("*must happen sometimes*")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 def test_sessions_without_simulations_load_none_of_it(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -527,6 +546,7 @@ def test_sessions_without_simulations_load_none_of_it(pytester: pytest.Pytester)
     result.assert_outcomes(passed=1)
 
 
+@pytest.mark.search
 def test_a_kept_token_with_a_fault_that_is_permitted_no_more_is_not_replayed(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -560,6 +580,7 @@ def test_is_told(sim):
         assert kept(pytester) == []
 
 
+@pytest.mark.search
 def test_a_session_names_faults_that_never_happened(session: Session) -> None:
     result = session("""
 from effactor.interpreters import Faults
@@ -574,7 +595,7 @@ def test_survives(sim):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_token_with_a_larger_jitter_is_not_held_against_the_test(session: Session) -> None:
     body = """
 import asyncio

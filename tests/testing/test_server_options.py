@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 assert explored_item
 assert redis.asyncio
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 COUNTER = """
 import asyncio, os, pytest_asyncio, redis.asyncio

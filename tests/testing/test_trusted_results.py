@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 assert explored_item
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 PRELUDE = """
 import asyncio, unittest

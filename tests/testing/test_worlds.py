@@ -71,6 +71,7 @@ def a_test(*, schedules: int = 10, strategy: str = "portfolio") -> Any:
     return test_counts
 
 
+@pytest.mark.search
 def test_data_and_schedule_are_shrunk_to_the_least_that_fails() -> None:
     error, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
     assert str(error).startswith("[1, 1] lose some")
@@ -79,7 +80,7 @@ def test_data_and_schedule_are_shrunk_to_the_least_that_fails() -> None:
     assert "add#2 began before" in said
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "deviations", "pos", "portfolio"])
 def test_every_strategy_finds_it_by_drawing_alone(strategy: str) -> None:
     without_shrinking_data = settings(QUICK, max_examples=300, phases=[Phase.generate])
@@ -87,7 +88,7 @@ def test_every_strategy_finds_it_by_drawing_alone(strategy: str) -> None:
     assert "lose some" in str(error)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "deviations", "pos"])
 def test_hypothesis_draws_the_order_of_each_strategy(strategy: str) -> None:
     orders: set[tuple[int, ...]] = set()
@@ -107,6 +108,7 @@ def test_hypothesis_draws_the_order_of_each_strategy(strategy: str) -> None:
     assert len(orders) > 1
 
 
+@pytest.mark.search
 def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
     _, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
     (token,) = re.findall(r"World\('(.*?)'\)", said)
@@ -129,7 +131,7 @@ def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
     assert runs == [1, 1]
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_database_brings_a_failure_back_at_once() -> None:
     kept = InMemoryExampleDatabase()
     runs: list[bool] = []
@@ -151,6 +153,7 @@ def test_the_database_brings_a_failure_back_at_once() -> None:
     assert not runs[0]
 
 
+@pytest.mark.search
 def test_a_failure_is_reproduced_from_its_blob() -> None:
     _, said = notes_of(settings(UNTIL_FOUND, print_blob=True)(seed(1)(a_test())))
     (call,) = [line for line in said.splitlines() if "@reproduce_failure" in line]
@@ -162,6 +165,7 @@ def test_a_failure_is_reproduced_from_its_blob() -> None:
     assert str(error).startswith("[1, 1] lose some")
 
 
+@pytest.mark.search
 def test_programs_answer_and_run_side_by_side() -> None:
     @settings(QUICK, max_examples=10)
     @given(world=worlds())
@@ -178,6 +182,7 @@ def test_programs_answer_and_run_side_by_side() -> None:
     test_answers()
 
 
+@pytest.mark.search
 def test_what_a_run_raises_is_raised() -> None:
     @settings(QUICK, max_examples=5)
     @given(world=worlds())
@@ -191,6 +196,7 @@ def test_what_a_run_raises_is_raised() -> None:
     test_raises()
 
 
+@pytest.mark.search
 def test_assume_inside_a_scenario_discards_the_example() -> None:
     ran: list[int] = []
 
@@ -207,7 +213,7 @@ def test_assume_inside_a_scenario_discards_the_example() -> None:
     assert set(ran) == {2, 3}
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_run_longer_than_hypothesis_can_draw_ends_in_the_default_order() -> None:
     @settings(QUICK, max_examples=3)
     @given(world=worlds(schedules=1, strategy="random", max_steps=100_000))
@@ -217,6 +223,7 @@ def test_a_run_longer_than_hypothesis_can_draw_ends_in_the_default_order() -> No
     test_long()
 
 
+@pytest.mark.search
 def test_random_programs_differ_between_examples() -> None:
     drawn: set[float] = set()
 
@@ -229,6 +236,7 @@ def test_random_programs_differ_between_examples() -> None:
     assert len(drawn) > 5
 
 
+@pytest.mark.search
 def test_tokens_of_drawn_runs_replay_them() -> None:
     @settings(QUICK, max_examples=20)
     @given(world=worlds(max_delay=0))
@@ -265,6 +273,7 @@ def test_wrong_arguments_are_refused_at_once(arguments: dict[str, Any], said: st
         World().run(3)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
 
+@pytest.mark.search
 def test_faults_are_drawn_and_shrunk_with_the_data() -> None:
     @settings(QUICK, max_examples=300)
     @seed(1)
@@ -303,6 +312,7 @@ def test_the_first_example_does_not_pay_for_the_patches(monkeypatch: pytest.Monk
     test()
 
 
+@pytest.mark.search
 def test_a_deadline_is_for_the_test_and_not_for_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [0.0]
 

@@ -176,6 +176,7 @@ def around(inside: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
 TYPES = st.recursive(st.sampled_from(list(LEAVES.items())), around, max_leaves=6)
 
 
+@pytest.mark.search
 @given(st.data())
 def test_values_of_any_type_arrive_as_they_were(data: st.DataObject) -> None:
     kind, values = data.draw(TYPES)
@@ -197,6 +198,7 @@ MIXED = st.recursive(
 )
 
 
+@pytest.mark.search
 @given(MIXED)
 def test_what_would_arrive_otherwise_is_refused(value: Any) -> None:
     codec = Codec(Price, Box, Side)
@@ -346,6 +348,7 @@ class Link:
     next: Link | None = None
 
 
+@pytest.mark.search
 def test_a_message_of_any_depth_arrives_or_is_refused() -> None:
     codec = Codec(Link)
     chain = Link()

@@ -247,6 +247,7 @@ subscriptions = st.lists(
 )
 
 
+@pytest.mark.search
 @given(subscriptions, st.sampled_from(["a", "ab", "b"]), st.integers(0, 3))
 def test_routing_finds_each_subscriber_once_and_in_order(
     wanted: list[tuple[Subscription[Any], int]], name: str, sender: int

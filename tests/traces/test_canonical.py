@@ -157,6 +157,7 @@ def test_a_bottomless_value_ends() -> None:
     assert canonical(deep) == "[" * 40 + "..." + "]" * 40
 
 
+@pytest.mark.search
 def test_a_deep_program_ends() -> None:
     deep = pure(0)
     for _ in range(100_000):
@@ -187,13 +188,13 @@ def reordered(value: Any) -> Any:
     return value
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @given(plain)
 def test_equal_values_have_equal_texts_whatever_the_insertion_order(value: Any) -> None:
     assert canonical(value) == canonical(reordered(value))
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @given(st.lists(st.text() | st.integers()))
 def test_equal_sets_have_equal_texts_whatever_the_insertion_order(items: list[Any]) -> None:
     there = set(items)
@@ -201,6 +202,7 @@ def test_equal_sets_have_equal_texts_whatever_the_insertion_order(items: list[An
     assert canonical(there) == canonical(set(back))
 
 
+@pytest.mark.search
 @given(plain, plain)
 def test_other_values_have_other_texts(left: Any, right: Any) -> None:
     # Python calls 1, 1.0 and True equal; their texts differ, as do -0.0 and 0.0.
@@ -265,6 +267,7 @@ print(canonical(subject), digest([TraceRecord(1, "ask", "/a", "/b", subject)]))
 """
 
 
+@pytest.mark.process
 def test_another_process_with_another_hash_seed_gives_the_same_digest() -> None:
     def run(seed: str) -> str:
         environment = os.environ | {"PYTHONHASHSEED": seed, "PYTHONPATH": os.pathsep.join(sys.path)}

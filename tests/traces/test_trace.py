@@ -254,6 +254,7 @@ def test_no_text_can_break_a_diagram(text: str) -> None:
 kinds: list[Kind] = ["ask", "reply", "failure", "tell", "spawn", "sleep", "log", "crash", "end"]
 
 
+@pytest.mark.search
 @given(st.lists(st.tuples(st.sampled_from(kinds), texts, texts, texts), min_size=1))
 def test_every_line_of_a_diagram_is_one_statement(events: list[tuple[Any, ...]]) -> None:
     head, *lines = to_mermaid(records(*events)).split("\n")
@@ -382,6 +383,7 @@ print(trace, trace.to_mermaid(), trace.to_json())
 """
 
 
+@pytest.mark.process
 def test_another_hash_seed_draws_the_same() -> None:
     def run(seed: str) -> str:
         environment = os.environ | {

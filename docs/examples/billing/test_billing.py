@@ -16,6 +16,8 @@ from fake_gateway import Customer, FakeGateway
 from gateway import Charge, Gateway, Outcome
 from invoices import PROGRAMS, bill_day, day_id
 
+pytestmark = pytest.mark.search
+
 HOUR = 3600
 DAY = 24 * HOUR
 
@@ -45,7 +47,6 @@ def in_the_simulator(scenario: Callable[[], Coroutine[None, None, None]]) -> Non
     assert run.ok, run.error
 
 
-@pytest.mark.slow
 def test_each_customer_pays_once_in_a_month_with_a_downtime() -> None:
     paying = [
         Customer(f"customer-{n}", renews_on=2 + n % 7 * 2, declines=n % 3, webhooks=n // 3)
@@ -68,7 +69,6 @@ def test_each_customer_pays_once_in_a_month_with_a_downtime() -> None:
     assert gateway.payments == {customer.name: 1 for customer in paying}
 
 
-@pytest.mark.slow
 def test_a_late_webhook_does_not_answer_for_the_next_attempt() -> None:
     gateway = FakeGateway([Customer("ada", renews_on=20, declines=1, webhooks=0)])
     invoice = "invoice/2030-01-20/ada"
@@ -145,7 +145,6 @@ def sweep(*customers: Customer) -> Verdict:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("declines", "webhooks"), [(0, 2), (1, 0)])
 def test_a_customer_pays_once_wherever_the_process_dies(declines: int, webhooks: int) -> None:
     verdict = sweep(Customer("ada", renews_on=1, declines=declines, webhooks=webhooks))

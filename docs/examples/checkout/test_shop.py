@@ -23,17 +23,20 @@ from shop_actors import Declined, NoStock
 ORDERS = Path(__file__).with_name("orders.jsonl")
 
 
+@pytest.mark.search
 def test_never_oversold() -> None:
     verdict = explore(never_oversold, schedules=300, max_delay=100)
     assert verdict, str(verdict)
 
 
+@pytest.mark.search
 def test_the_simulator_finds_the_bug_and_replays_it() -> None:
     verdict = explore(oversells)
     assert verdict.failure is not None
     assert "stock is never negative" in str(replay(oversells, verdict.failure.token).error)
 
 
+@pytest.mark.search
 def test_a_declined_card_releases_the_goods() -> None:
     def scenario(sim: Simulation) -> None:
         shop = sim.run(open_shop({"tea": 1}))
@@ -47,6 +50,7 @@ def test_a_declined_card_releases_the_goods() -> None:
     assert verdict, str(verdict)
 
 
+@pytest.mark.search
 def test_each_buyer_is_notified() -> None:
     def scenario(sim: Simulation) -> None:
         shop = sim.run(open_shop({"tea": 2}))
@@ -78,6 +82,7 @@ def test_a_malformed_line_says_why(line: str, why: str) -> None:
     assert str(raised.value) == why
 
 
+@pytest.mark.search
 async def test_all_orders_are_checked_out() -> None:
     lines = ORDERS.read_text(encoding="utf-8").splitlines()
     async with ActorSystem("shop") as system:

@@ -10,7 +10,7 @@ import pytest
 SCRIPT = Path(__file__).with_name("primes.py")
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize(
     "engine",
     [pytest.param([], id="process"), pytest.param(["--ray"], id="ray", marks=pytest.mark.ray)],

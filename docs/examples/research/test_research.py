@@ -82,12 +82,14 @@ def test_every_passage_is_found_by_its_own_words() -> None:
 # ---------------------------------------------------------------- errors
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [failing_search, slow_search, hanging_search])
 def test_all_tasks_end_and_all_agents_stop_whatever_the_search_does(scenario: Any) -> None:
     verdict = explore(scenario, schedules=50, max_delay=100)
     assert verdict, str(verdict)
 
 
+@pytest.mark.search
 def test_cancelling_a_run_cancels_all_its_tasks() -> None:
     async def scenario(sim: Simulation, last: int) -> None:
         events: list[TaskEvent] = []
@@ -168,7 +170,7 @@ def test_ctrl_c_cancels_all_tasks_and_shows_this(
     assert shown.endswith("cancelled\n")
 
 
-@pytest.mark.slow
+@pytest.mark.search
 async def test_the_command_asks_a_real_endpoint(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -181,7 +183,7 @@ async def test_the_command_asks_a_real_endpoint(
     assert capsys.readouterr().out.endswith("\nOK\n")
 
 
-@pytest.mark.slow
+@pytest.mark.search
 async def test_an_error_of_the_endpoint_is_shown(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

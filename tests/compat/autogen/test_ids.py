@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 names = st.text("abz09_-.", min_size=1, max_size=5)
 
 
+@pytest.mark.search
 @given(names, st.text())
 def test_what_is_written_can_be_read(name: str, rest: str) -> None:
     for kind in (AgentId, MessageChannel):

@@ -64,6 +64,7 @@ async def test_an_agent_outlives_what_its_handlers_raise(world: World, kind: typ
     await engine.stop()
 
 
+@pytest.mark.search
 async def test_whoever_publishes_much_lets_others_run(world: World) -> None:
     engine = await engine_with([], "one")
     engine.start()

@@ -12,6 +12,8 @@ from effactor.compat.autogen import LocalAgentEngine, MessageChannel, TopicSubsc
 from effactor.errors import ActorStopped
 from effactor.interpreters import explore
 
+pytestmark = pytest.mark.search
+
 
 @pytest.mark.parametrize("kind", [Quick, Recorder])
 def test_in_each_order_messages_are_handled_once_or_refused(kind: type[Quick]) -> None:

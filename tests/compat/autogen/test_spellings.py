@@ -162,6 +162,7 @@ async def test_unhandled_says_which_messages_a_handler_of_that_class_takes() -> 
     await runtime.close()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("builder", ["quick", "slow", "failing"])
 @pytest.mark.parametrize("is_sent", [True, False])
 def test_process_next_returns_when_the_handlers_have_begun(builder: str, is_sent: bool) -> None:

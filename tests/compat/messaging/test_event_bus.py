@@ -73,6 +73,7 @@ async def test_one_failing_subscriber_starves_no_other_and_is_logged(
     assert record.exc_info is not None
 
 
+@pytest.mark.search
 def test_in_a_simulation_it_is_a_finding() -> None:
     class Publisher(Actor[str]):
         async def on_receive(self, message: str) -> None:
@@ -147,6 +148,7 @@ async def test_a_subscriber_may_unsubscribe_while_it_is_called() -> None:
     assert len(audit.heard) == 2
 
 
+@pytest.mark.search
 def test_a_cancelled_publisher_leaves_no_subscriber_running() -> None:
     async def body() -> None:
         running: list[str] = []

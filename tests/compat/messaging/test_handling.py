@@ -55,6 +55,7 @@ async def test_responses_come_in_the_order_of_the_messages(world: World) -> None
     assert await process_batch(agent, []) == []
 
 
+@pytest.mark.search
 def test_the_first_failure_of_a_batch_leaves_nothing_running() -> None:
     """In the guide the others continue, and nobody waits for them."""
 

@@ -14,6 +14,7 @@ from effactor.compat.messaging import AsyncMessageQueue, QueueMessage
 from effactor.interpreters import simulate
 
 
+@pytest.mark.search
 @given(st.lists(st.integers(0, 2), max_size=12), st.integers(0, 3), st.integers(0, 2**32))
 def test_waiting_putters_keep_the_order_of_equal_messages(
     priorities: list[int], maxsize: int, seed: int

@@ -160,6 +160,7 @@ def test_what_takes_too_long_is_cancelled_and_its_sender_told_so(
     world.run(body)
 
 
+@pytest.mark.search
 @both
 def test_every_send_beside_a_shutdown_has_a_response(kind: type[AsyncOrchestrator]) -> None:
     """In the guide replies are lost in a shutdown, and later messages wait for 30 seconds."""
@@ -181,6 +182,7 @@ def test_every_send_beside_a_shutdown_has_a_response(kind: type[AsyncOrchestrato
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 def test_a_timeout_beside_the_reply_costs_no_worker() -> None:
     async def body() -> None:
         orchestrator = await started(QueuedOrchestrator(), Worker(), num_workers=1)
@@ -194,6 +196,7 @@ def test_a_timeout_beside_the_reply_costs_no_worker() -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 @both
 def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -> None:
     """In the guide each leaves an entry, and its message is handled all the same."""

@@ -183,6 +183,7 @@ def test_a_ledger_answers_balances_and_refuses_to_go_below_nothing() -> None:
 # ------------------------------------------------------------ programs
 
 
+@pytest.mark.search
 def test_programs_end_in_every_way_and_perform_effects() -> None:
     seen: list[Observation] = []
 
@@ -203,6 +204,7 @@ def test_a_prompt_program_never_waits(value: AnyProgram) -> None:
     assert step(Ledger().handling(value)).outcome is not None
 
 
+@pytest.mark.search
 @given(programs(), st.integers(0, 99))
 def test_how_a_program_ends_does_not_depend_on_the_schedule(value: AnyProgram, seed: int) -> None:
     def simulated(program: AnyProgram) -> Exit[Any, Any]:
@@ -226,6 +228,7 @@ def sleeps(value: AnyProgram) -> bool:
     )
 
 
+@pytest.mark.search
 def test_programs_sleep_only_if_they_may() -> None:
     assert sleeps(find(programs(), sleeps))
 

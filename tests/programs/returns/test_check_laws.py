@@ -21,12 +21,14 @@ class Till(Actor[str]):
         return int(message)
 
 
+@pytest.mark.search
 def test_all_17_laws_of_returns_hold() -> None:
     names = check_laws(max_examples=5)
     assert len(set(names)) == 17
     assert "ContainerN.left_identity_law" in names
 
 
+@pytest.mark.search
 def test_they_hold_for_programs_that_ask_actors_and_fail_with_exceptions() -> None:
     asks = st.sampled_from(["1", "one"]).map(lambda amount: free_ask(Till, amount))
     assert len(check_laws(asks, max_examples=3)) == 17
@@ -44,6 +46,7 @@ def swap_that_loses_the_result(self: AnyProgram) -> AnyProgram:
     return self.bind(lambda _: fail(None))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("method", "broken", "law"),
     [

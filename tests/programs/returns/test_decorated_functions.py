@@ -139,6 +139,7 @@ def test_traces_show_the_name_of_the_decorated_function(name: str) -> None:
     assert expected in str(simulate(call).trace)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("name", DECORATED)
 @simulated
 async def test_a_resumed_run_gets_the_stored_container_without_a_second_call(name: str) -> None:
@@ -149,6 +150,7 @@ async def test_a_resumed_run_gets_the_stored_container_without_a_second_call(nam
     assert calls == ["7"]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("name", CONVERSIONS)
 @simulated
 async def test_a_resumed_run_gets_the_stored_failure(name: str) -> None:
@@ -176,6 +178,7 @@ def test_a_failure_is_stored_although_a_part_of_its_exception_cannot_be() -> Non
         live(from_io_result(result))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("decorator", [future, future_safe])
 def test_the_search_finds_a_race_inside_of_decorated_async_functions(decorator: Any) -> None:
     def scenario(sim: Simulation) -> None:

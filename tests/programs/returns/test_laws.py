@@ -261,7 +261,7 @@ def test_every_law_of_a_container_like_a_result_is_checked() -> None:
     assert len(checked) == 17
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_the_programs_that_a_law_compares_perform_operations() -> None:
     compared.clear()
     law = checked["test_program_mappablen_associative_law"]

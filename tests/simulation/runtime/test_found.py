@@ -150,6 +150,7 @@ async def _crashes_at_any_time(sim: Simulation) -> None:
     sim.sometimes(not begun, "it crashes before")
 
 
+@pytest.mark.search
 def test_a_crash_knows_whether_a_message_was_taken_up_again() -> None:
     verdict = explore(_crashes_at_any_time, strategy="exhaustive", max_delay=2)
     assert verdict.failure is None, verdict.failure
@@ -181,6 +182,7 @@ async def _leaves_one_behind(sim: Simulation) -> None:
     assert not _timers(sim)
 
 
+@pytest.mark.search
 def test_the_ask_of_an_actor_that_is_left_behind_leaves_no_timer() -> None:
     verdict = explore(_leaves_one_behind, 500, max_delay=math.inf)
     assert verdict.failure is None, verdict.failure
@@ -262,6 +264,7 @@ class CleansUp(Actor[str]):
             await asyncio.sleep(0)
 
 
+@pytest.mark.search
 def test_a_worker_that_cleans_up_in_a_shutdown_has_not_failed() -> None:
     """The end of its pool's own work made it forget why its handler was cancelled."""
 

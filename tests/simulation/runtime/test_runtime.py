@@ -107,14 +107,14 @@ MET: dict[str, tuple[str, ...]] = {
 
 
 MARKS: dict[Scenario, pytest.MarkDecorator] = dict.fromkeys(
-    (*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.redis_model
+    (*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.campaign
 )
 each = pytest.mark.parametrize(
     "scenario", [pytest.param(one, id=one.__name__, marks=MARKS.get(one, ())) for one in SCENARIOS]
 )
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @each
 def test_every_invariant_holds_in(scenario: Scenario) -> None:
     wanted = MET.get(scenario.__name__, ())
