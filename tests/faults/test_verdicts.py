@@ -19,6 +19,7 @@ def tells(sim: Simulation) -> None:
     sim.run(free_tell(sim.spawn(Account, "account"), Add()))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("conditions", "said"),
     [
@@ -42,6 +43,7 @@ def test_a_verdict_names_its_conditions(conditions: dict[str, Any], said: str) -
     assert f"(strategy random, seed 0, {said})" in text
 
 
+@pytest.mark.search
 def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     faults = Faults(2, crash="/teller", pause=True, mailbox_full=True)
     verdict = explore(moving(Sender), 300, faults=faults)
@@ -55,6 +57,7 @@ def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     ) in str(verdict)
 
 
+@pytest.mark.search
 def test_a_planned_fault_counts_only_when_it_has_happened() -> None:
     def injected(fault: Any) -> dict[str, int]:
         return explore(retrying("k"), 10, faults=Faults(0, plan=fault), max_delay=0).injected
@@ -95,6 +98,7 @@ def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
     assert seen["dpor"] < seen["exhaustive"] == {1, 2}
 
 
+@pytest.mark.search
 def test_no_floor_is_promised_where_faults_may_come_between() -> None:
     assert explore(moving(Sender), 50, strategy="pct").floors
     assert not explore(
@@ -102,6 +106,7 @@ def test_no_floor_is_promised_where_faults_may_come_between() -> None:
     ).floors
 
 
+@pytest.mark.search
 def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
     failure = explore(telling(again=False), faults=Faults(None, drop=True), max_delay=0).failure
     assert failure is not None

@@ -93,6 +93,7 @@ def token_with(kind: str) -> str:
     return token_of(shop(by_tell=bool(kind)), faults=faults)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
 def test_guided_replay_counts_what_happened_to_an_actor_that_was_renamed(kind: str) -> None:
     changed = shop("an actor renamed", by_tell=bool(kind))
@@ -101,6 +102,7 @@ def test_guided_replay_counts_what_happened_to_an_actor_that_was_renamed(kind: s
     assert run.misaligned == 1
 
 
+@pytest.mark.search
 def test_guided_replay_makes_one_run_after_the_strict_one() -> None:
     runs: list[Simulation] = []
 
@@ -112,6 +114,7 @@ def test_guided_replay_makes_one_run_after_the_strict_one() -> None:
     assert len(runs) == 2
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("edit", ["an actor before", "a program beside", "a log"])
 @pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
 def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
@@ -123,6 +126,7 @@ def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
     assert isinstance(replay(changed, run.token).error, Violation), "it has a token of its own"
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("edit", EDITS)
 def test_strict_replay_knows_a_changed_program(edit: str) -> None:
     error = replay(shop(edit), token_of(shop())).error
@@ -134,6 +138,7 @@ def test_strict_replay_knows_a_changed_program(edit: str) -> None:
         assert 'mode="guided"' in str(error)
 
 
+@pytest.mark.search
 def test_a_change_that_moves_no_choice_is_known_as_well() -> None:
     def version(*, greets: bool) -> Any:
         def scenario(sim: Simulation) -> None:
@@ -150,6 +155,7 @@ def test_a_change_that_moves_no_choice_is_known_as_well() -> None:
     assert "different events before it" in error.found
 
 
+@pytest.mark.search
 def test_what_comes_after_the_last_deviation_may_change() -> None:
     def mended(sim: Simulation) -> None:
         with pytest.raises(Violation):
@@ -160,6 +166,7 @@ def test_what_comes_after_the_last_deviation_may_change() -> None:
     assert replay(mended, token_of(shop())).error is None
 
 
+@pytest.mark.search
 def test_a_scenario_that_changes_by_itself_is_not_called_a_changed_program() -> None:
     runs: list[int] = []
 
@@ -176,6 +183,7 @@ def test_a_scenario_that_changes_by_itself_is_not_called_a_changed_program() -> 
     assert "two runs of one schedule differ" in str(error)
 
 
+@pytest.mark.search
 def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     def in_turn(sim: Simulation) -> None:
         journal, account = sim.spawn(Account, "journal"), sim.spawn(Account, "account")
@@ -187,8 +195,7 @@ def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     assert run.misaligned == 1
 
 
-
-
+@pytest.mark.search
 def test_strict_replay_knows_that_effects_were_added_before_a_fault() -> None:
     class Clerk(Actor[Any]):
         def __init__(self, account: ActorRef[Any], logs: int) -> None:
@@ -221,6 +228,7 @@ def test_strict_replay_knows_that_effects_were_added_before_a_fault() -> None:
     assert isinstance(replay(version(2), token).error, NonDeterminism)
 
 
+@pytest.mark.search
 def test_a_renamed_scenario_needs_guided_replay() -> None:
     def renamed(sim: Simulation) -> None:
         shop()(sim)

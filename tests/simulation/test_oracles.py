@@ -88,6 +88,7 @@ def written(sim: Simulation) -> Ref:
     return sim.spawn(Register, "register")
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["random", "dpor"])
 def test_reads_must_name_every_actor_that_a_property_looks_at(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
@@ -171,6 +172,7 @@ def test_what_the_scenario_itself_makes_true_in_time_is_in_time() -> None:
 # ------------------------------------------------------------ sometimes
 
 
+@pytest.mark.search
 def test_what_is_to_happen_sometimes_must_happen_in_some_run() -> None:
     def scenario(sim: Simulation, values: tuple[int, ...]) -> None:
         ref = written(sim)
@@ -187,6 +189,7 @@ def test_what_is_to_happen_sometimes_must_happen_in_some_run() -> None:
 # ------------------------------------------------------------ what is left
 
 
+@pytest.mark.search
 def test_no_dead_letters_names_them() -> None:
     def scenario(sim: Simulation) -> None:
         ref = written(sim)
@@ -198,6 +201,7 @@ def test_no_dead_letters_names_them() -> None:
     assert "/sim/register" in error.detail
 
 
+@pytest.mark.search
 def test_no_leaks_names_the_actors_that_programs_left() -> None:
     @program
     def work(stops: bool) -> Do[None, Any]:
@@ -223,6 +227,7 @@ def test_no_leaks_names_the_actors_that_programs_left() -> None:
     assert explore(allowed, 20).ok
 
 
+@pytest.mark.search
 def test_no_failures_finds_what_nobody_was_told_of() -> None:
     def scenario(sim: Simulation, tell: bool) -> None:
         ref = written(sim)

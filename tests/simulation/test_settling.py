@@ -92,6 +92,7 @@ def no_leaks(sim: Simulation, _heart: ActorRef[Any]) -> None:
     sim.no_leaks()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("demand", [a_goal, something_that_was, no_leaks])
 def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: float) -> None:
@@ -103,6 +104,7 @@ def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: 
         assert verdict.ok, verdict
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("heart", HEARTS)
 def test_what_many_heartbeats_bring_is_waited_for(heart: type[Heart]) -> None:
     def scenario(sim: Simulation) -> None:
@@ -128,6 +130,7 @@ def test_a_core_that_has_healed_may_need_its_heartbeats_for_its_progress() -> No
 # ------------------------------------------------------------ what does not, does not
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 @pytest.mark.parametrize("heart", HEARTS)
 def test_a_goal_that_is_never_reached_is_no_livelock(heart: type[Heart], max_delay: float) -> None:
@@ -149,6 +152,7 @@ class Restless(Heart):
         return 0
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", DELAYS)
 def test_steps_without_an_end_at_one_moment_stay_a_livelock(max_delay: float) -> None:
     def scenario(sim: Simulation) -> None:

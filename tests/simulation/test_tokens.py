@@ -86,6 +86,7 @@ def test_a_stored_token_that_says_that_its_run_failed_is_read() -> None:
     assert decode(stored, "shop") == Recording("shop", 7, Conditions("causal", order="asyncio"))
 
 
+@pytest.mark.search
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []
     for number in (5, 50):
@@ -106,6 +107,7 @@ def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     assert abs(lengths[0] - lengths[1]) <= 3
 
 
+@pytest.mark.search
 def test_every_damage_is_noticed() -> None:
     token = failure_of(counter()).token
     scenario = counter()
@@ -158,6 +160,7 @@ STRANGE_FAULTS = st.builds(
 )
 
 
+@pytest.mark.search
 @given(st.lists(STRANGE_FAULTS, max_size=3), st.sampled_from((math.inf, 0)))
 def test_strange_faults_break_no_simulation(faults: list[RecordedFault], max_delay: float) -> None:
     script = Script((), tuple(faults))
@@ -168,6 +171,7 @@ def test_strange_faults_break_no_simulation(faults: list[RecordedFault], max_del
             assert isinstance(error, EffactorError | None)
 
 
+@pytest.mark.search
 def test_a_token_with_more_faults_than_can_be_replayed_is_refused() -> None:
     pauses = [RecordedFault("pause", f"/{n}", "step", 0) for n in range(1_001)]
     for faults in (pauses[:-1], [RecordedFault("drop", "/a", "step", n) for n in range(5_000)]):
@@ -199,6 +203,7 @@ def test_a_guided_replay_recognises_messages_once_however_many_were_lost(
     assert counts[0] == counts[1] > 0
 
 
+@pytest.mark.search
 def test_guided_replay_finds_the_same_events_in_a_changed_program() -> None:
     token = failure_of(counter()).token
     changed = counter(looks_first=True)
@@ -210,6 +215,7 @@ def test_guided_replay_finds_the_same_events_in_a_changed_program() -> None:
     assert guided.misaligned == 0
 
 
+@pytest.mark.search
 def test_guided_replay_finds_the_same_faults_in_a_changed_program() -> None:
     class Till(Actor[Any]):
         def __init__(self, *accounts: ActorRef[Any]) -> None:
@@ -231,6 +237,7 @@ def test_guided_replay_finds_the_same_faults_in_a_changed_program() -> None:
     assert again.misaligned == 0
 
 
+@pytest.mark.search
 def test_guided_replay_says_what_is_not_there_any_more() -> None:
     token = failure_of(counter()).token
 
@@ -242,6 +249,7 @@ def test_guided_replay_says_what_is_not_there_any_more() -> None:
     assert run.misaligned == 1
 
 
+@pytest.mark.search
 def test_strict_replay_refuses_a_fault_that_has_no_place_any_more() -> None:
     faults = Faults(restart=True)
     token = failure_of(counter(), faults=faults, strategy="deviations").token
@@ -253,6 +261,7 @@ def test_strict_replay_refuses_a_fault_that_has_no_place_any_more() -> None:
     assert isinstance(error, NonDeterminism)
 
 
+@pytest.mark.search
 def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
     def scenario(sim: Simulation) -> None:
         counter()(sim)
@@ -266,6 +275,7 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
     assert repr(replay(scenario, failure.token).error) == repr(failure.error)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("max_delay", [math.inf, 0])
 def test_a_run_is_its_token(max_delay: float) -> None:
     kinds = ("crash", "restart", "pause", "drop", "duplicate", "delay", "reorder")
@@ -279,7 +289,7 @@ def test_a_run_is_its_token(max_delay: float) -> None:
         assert again.misaligned == 0
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("kind", ["crash", "drop", "restart"])
 def test_a_shrunk_fault_is_replayed_where_it_happened(kind: str) -> None:
     def scenario(sim: Simulation) -> None:

@@ -6,6 +6,7 @@ The root conftest.py loads it.
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -36,7 +37,7 @@ FEW: Final = "--effactor-schedules=30"
 
 @pytest.fixture
 def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Session:
-    """Write a file of tests and run pytest on it, in this process."""
+    """Write a file of tests and run pytest on it, in this process if no others are needed."""
     here = str(Path(__file__).parent)
     monkeypatch.setattr(sys, "path", [here, *sys.path])
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([here, os.environ.get("PYTHONPATH", "")]))
@@ -45,8 +46,14 @@ def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Sessi
 
     def run(body: str, *arguments: str, name: str = "test_it") -> pytest.RunResult:
         pytester.makepyfile(**{name: LOST_UPDATE + body})
+        # pytest 8 takes a file for unchanged if it has the same size, and is of the same second.
+        shutil.rmtree(pytester.path / "__pycache__", ignore_errors=True)
         if not any("asyncio" in argument for argument in arguments):
             arguments = (*arguments, *STRICT)
+        # A session with workers needs a process of its own: they get the `sys.path` with which
+        # xdist was first imported.
+        if any(argument.startswith("-n") for argument in arguments):
+            return pytester.runpytest_subprocess(*plugin_options(), *arguments)
         return pytester.runpytest(*plugin_options(), *arguments)
 
     return run

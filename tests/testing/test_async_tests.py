@@ -26,6 +26,7 @@ class Bank:
 """
 
 
+@pytest.mark.search
 def test_function_fixtures_are_made_anew_and_ended_for_each_schedule(session: Session) -> None:
     body = """
 import asyncio, contextvars, os, pytest_asyncio
@@ -72,6 +73,7 @@ def test_made():
     session(body).assert_outcomes(passed=3)
 
 
+@pytest.mark.search
 def test_fixtures_may_use_the_simulation(session: Session) -> None:
     body = """
 @pytest.fixture
@@ -86,6 +88,7 @@ def test_counts(sim, counter):
     result.stdout.fnmatch_lines(["*add_one#2 began before add_one#1 received the reply*"])
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
 def test_the_mark_of_a_module_explores_all_its_async_tests(
     session: Session, pytester: pytest.Pytester, mode: tuple[str, str]
@@ -133,6 +136,7 @@ def test_runs(): assert (len(runs) > 3) == EXPLORED
     session(body, *mode, *command_of(result)).assert_outcomes(failed=1)
 
 
+@pytest.mark.search
 def test_a_test_that_cannot_be_simulated_fails_and_a_skipped_one_does_not(session: Session) -> None:
     body = """
 import os, unittest
@@ -154,6 +158,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     result.stdout.fnmatch_lines(["E *EscapedEffect: os.system at test_it.py:*"])
 
 
+@pytest.mark.search
 def test_a_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
     body = f"""{BANK}
 async def pay_twice():
@@ -189,6 +194,7 @@ async def test_nested(loop): loop.run_until_complete(pay_twice())
     result.stdout.fnmatch_lines(["E *90 == 80", "E *90 == 80", "E *loop.run_until_complete at *"])
 
 
+@pytest.mark.search
 def test_a_global_lock_is_not_bound_to_the_loop_of_one_schedule(session: Session) -> None:
     body = """
 import asyncio
@@ -206,6 +212,7 @@ async def test_uses(): await asyncio.gather(use(), use())
     session(body, FEW).assert_outcomes(passed=2)
 
 
+@pytest.mark.process
 def test_the_summary_of_many_tests_is_short_also_with_several_processes(session: Session) -> None:
     body = """
 import asyncio
@@ -225,6 +232,7 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
     )
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("options", "failed"),
     [
@@ -257,6 +265,7 @@ def failures(result: pytest.RunResult) -> set[str]:
     return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
 
 
+@pytest.mark.search
 def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
     body = f"""{BANK}
 import logging, unittest
@@ -283,6 +292,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
 
 
+@pytest.mark.search
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
     body = """
 import anyio
@@ -303,7 +313,7 @@ async def test_sleeps(group):
     result.assert_outcomes(passed=1, deselected=1)
 
 
-@pytest.mark.slow
+@pytest.mark.search
 @pytest.mark.parametrize("backend", ['"trio"', '("trio", {})'])
 def test_a_test_for_trio_runs_on_it_and_the_summary_says_so(session: Session, backend: str) -> None:
     body = f"""
@@ -341,6 +351,7 @@ async def test_waits(database): await asyncio.Event().wait()
     result.stdout.no_fnmatch_line("*def run_test*")
 
 
+@pytest.mark.search
 def test_a_failing_fixture_does_not_hide_the_failure_of_the_test(session: Session) -> None:
     body = """
 @pytest.fixture
@@ -359,6 +370,7 @@ async def test_passes(fails): ...
     result.stdout.fnmatch_lines(["E *AssertionError: the test's", "E *ValueError: the fixture's"])
 
 
+@pytest.mark.search
 def test_a_sleep_of_a_decorated_test_is_on_time_and_that_of_a_fixture_is_not(
     session: Session,
 ) -> None:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 assert explored_item
 assert redis.asyncio
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.process
 
 COUNTER = """
 import asyncio, os, pytest_asyncio, redis.asyncio
@@ -31,7 +31,10 @@ URL = os.environ["COUNTER_URL"]
 async def empty():
     async with redis.asyncio.from_url(URL) as client: await client.delete("n")
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
+# The option got its name in pytest-asyncio 0.24.
+ONE_LOOP = {"scope" if pytest_asyncio.__version__.startswith("0.23") else "loop_scope": "module"}
+
+@pytest_asyncio.fixture(**{"scope": "module", **ONE_LOOP})
 async def client():
     async with redis.asyncio.from_url(URL) as client:
         await client.set("n", "left over")
