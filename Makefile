@@ -54,6 +54,9 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 	.ci/other-python $(VERSION) .venv-$(VERSION)
 	$(MAKE) test-core VENV=.venv-$(VERSION)
 
+test-floors: venv servers ## test each extra with the oldest releases that pyproject.toml allows
+	.ci/test-floors $(PYTEST_ARGS)
+
 test-dist: venv ## build the wheel and the sdist, and try each in an empty environment
 	python .ci/distributions.py
 
@@ -66,8 +69,9 @@ lint: venv ## check style, formatting and the import rules
 
 format: venv ## rewrite the code in house style
 	$(INSTALL) -e . --group lint
-	ruff check --fix
+	ruff check --fix-only
 	ruff format
+	ruff check
 
 mypy: setup ## check types with mypy
 	mypy
@@ -123,10 +127,11 @@ campaign-docs: setup servers bench-resolves ## the examples, all pages in a brow
 	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 \
 		$(addprefix demo-,agents streams tickets redis kafka postgres database temporal)
 
-campaign-versions: venv servers ## Python 3.12 to 3.14, and the lowest versions of the dependencies
+campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the dependencies
 	$(MAKE) test-python VERSION=3.12
 	$(MAKE) test-python VERSION=3.13
 	$(MAKE) test-python VERSION=3.14
+	$(MAKE) test-floors
 
 # -- Demos
 

@@ -228,6 +228,6 @@ async def rows(effort: Effort) -> list[Row]:
 
 
 if __name__ == "__main__":
-    with run_path(CLUSTER)["two_nodes"](cpus=2):
+    with run_path(CLUSTER)["new_cluster"](nodes=2, cpus=2):
         found = asyncio.run(on_ray(Effort(**json.loads(sys.argv[1]))))
     print(json.dumps([asdict(row) for row in found]))

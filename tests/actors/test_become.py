@@ -10,6 +10,7 @@ from typing import Annotated, Any
 
 import pytest
 from common import Broken, log, outcome
+from effort import SEED, scaled
 from worlds import World, in_one_world
 
 from effactor import (
@@ -596,5 +597,5 @@ def test_no_message_meets_the_wrong_behavior_in_any_schedule() -> None:
         sim.settle()
         assert sorted(sim.actor(gate).passed) == ["ann", "ann, unseen", "bob", "bob, unseen"]
 
-    verdict = explore(scenario, schedules=300)
+    verdict = explore(scenario, scaled(60), seed=SEED)
     assert verdict.ok, verdict

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
 
+import pytest
 from common import log, outcome
 from returns.result import Success
 from worlds import World
@@ -26,7 +27,6 @@ from effactor import (
 from effactor.errors import AskFailed, HandlerFailed, Unhandled
 from effactor.interpreters import explore
 from effactor.programs import stash, unstash_all
-import pytest
 
 
 class Odd(Exception):

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, get_args
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.actors import Full, Overflow
 from effactor.actors._mailbox_order import FifoInbox, PriorityInbox
-import pytest
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 

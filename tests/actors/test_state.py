@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from common import Run, log
+from effort import SEED, scaled
 from worlds import World, in_one_world
 
 from effactor import (
@@ -463,7 +464,7 @@ def test_a_saved_state_is_one_that_the_actor_had_between_two_messages() -> None:
             sim.sometimes(state["left"] == 7 + 16, "loaded before the last")
             sim.sometimes(state["left"] == 7, "loaded after the last")
 
-    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf)
+    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict
 
 

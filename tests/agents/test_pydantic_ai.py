@@ -190,6 +190,7 @@ async def test_a_cancellation_in_pydantic_ai_cancels_the_task_and_its_subtasks(
     assert ends == [("/boss/Endless#1", "task_cancelled"), ("/boss", "task_cancelled")]
 
 
+@pytest.mark.campaign
 def test_the_simulator_finds_a_race_between_tools_and_repeats_each_run() -> None:
     async def scenario(*, is_locked: bool) -> None:
         lock, total = asyncio.Lock(), [0]

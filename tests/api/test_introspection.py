@@ -86,11 +86,17 @@ def output_of(*arguments: str) -> str:
     return done.stdout
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 @pytest.mark.parametrize("module_name", PUBLIC_MODULES)
 def test_all_that_is_public_has_its_source_and_its_type_hints(module_name: str) -> None:
     # A fresh process, because a hint may resolve only after another module was imported.
     assert output_of(__file__, module_name) == ""
+
+
+@pytest.mark.parametrize("module_name", PUBLIC_MODULES)
+def test_all_that_is_public_has_its_type_hints(module_name: str) -> None:
+    for _, definition in public_definitions(module_name):
+        typing.get_type_hints(definition)
 
 
 def test_hints_from_modules_that_load_late_are_the_real_classes() -> None:

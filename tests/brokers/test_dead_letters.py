@@ -27,11 +27,11 @@ if TYPE_CHECKING:
 
 LIVE, SIMULATED = ONE_OF_EACH
 jobs = topic("jobs", str)
-SLOW = pytest.mark.process
-SERVERS = [pytest.param("redis", marks=SLOW), "model"]
+PROCESS = pytest.mark.process
+SERVERS = [pytest.param("redis", marks=PROCESS), "model"]
 CONSUMERS = ["actor", "loop", "agent", "stream", "mailbox"]
 EVERY = [
-    pytest.param(broker, kind, marks=[SLOW] if broker == "redis" else [])
+    pytest.param(broker, kind, marks=[PROCESS] if broker == "redis" else [])
     for broker in ("memory", "model", "redis")
     for kind in CONSUMERS
     if (broker, kind) != ("memory", "mailbox")

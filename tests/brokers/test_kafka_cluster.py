@@ -34,6 +34,8 @@ from effactor.interpreters import KafkaBroker
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, topic
 
+pytestmark = pytest.mark.campaign
+
 
 @pytest.fixture(scope="module")
 def secured_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredCluster]:
@@ -110,7 +112,6 @@ async def use_every_kind_of_topic(app: App, source: str, sink: str) -> None:
             await asyncio.sleep(0.2)
 
 
-@pytest.mark.process
 def test_an_app_runs_with_the_acls_of_the_guide_and_replicates_its_topics_like_their_source(
     cluster: SecuredCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

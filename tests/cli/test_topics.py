@@ -6,10 +6,11 @@ import asyncio
 import json
 from typing import TYPE_CHECKING
 
+import pytest
+
 from effactor import ActorSystem
 from effactor.interpreters import RedisBroker
 from effactor.topics import Subscription, topic
-import pytest
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

@@ -15,6 +15,8 @@ from effactor.consistency.models import (
     Write,
 )
 
+pytestmark = pytest.mark.campaign
+
 # A history in Herlihy and Wing's notation: (client, operation) begins, (client, "->", answer)
 # ends. "?" ends with an unknown outcome, "x" fails.
 Event = tuple[Any, ...]

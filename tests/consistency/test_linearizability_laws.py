@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 from effactor.consistency import History, Model, RecordedOperation, linearizable
 
-pytestmark = pytest.mark.search
+pytestmark = pytest.mark.campaign
 
 each_object = pytest.mark.parametrize("name", sorted(OBJECTS))
 

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
     from effactor import ActorSystem
 
+pytestmark = pytest.mark.campaign
+
 
 class Mismatch(Exception):
     """The value is another one."""
@@ -291,7 +293,6 @@ def recorded_or_not(sim: Simulation, history: History | None) -> None:
     sim.run_all([client(1), client(2)])
 
 
-@pytest.mark.search
 def test_recording_changes_no_schedule() -> None:
     bare = explore(lambda sim: recorded_or_not(sim, None), strategy="exhaustive")
     observed = explore(lambda sim: recorded_or_not(sim, History()), strategy="exhaustive")

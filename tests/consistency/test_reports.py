@@ -21,6 +21,8 @@ from effactor.consistency import (
 from effactor.consistency.models import Dequeue, Enqueue, Get, Put, Read, Write
 from effactor.errors import Undecided
 
+pytestmark = pytest.mark.campaign
+
 
 def stale_read() -> History:
     history = History()
@@ -105,7 +107,6 @@ def crowded() -> History:
     return history
 
 
-@pytest.mark.search
 def test_the_limit_makes_the_verdict_unknown_and_it_is_neither_true_nor_false() -> None:
     report = linearizable(crowded(), models.queue(), limit=100)
     assert report.verdict == "unknown"

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from postgres_node import PostgresNode
     from redis_servers import RedisServer
 
+pytestmark = pytest.mark.campaign
+
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.check.__name__)
 def test_a_scenario_passes_with_the_fixes_and_without_them_fails_only_by_its_bug(

@@ -30,6 +30,8 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
+pytestmark = pytest.mark.campaign
+
 ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = (ROOT / "effactor", ROOT / "interpreters" / "effactor_interpreters")
 

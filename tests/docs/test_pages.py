@@ -1,6 +1,6 @@
 """The documentation and the page of a failure in Chromium: wide and narrow, light and dark.
 
-The gate looks at one page of each kind, and the campaign at all of them in each width and color.
+The gate looks at each kind of page once, and the campaign in the other widths and colors.
 """
 
 from __future__ import annotations
@@ -68,8 +68,15 @@ QUESTIONS = {
     "subscribe to a topic": "actors/publish-and-subscribe",
 }
 
-in_each_look = pytest.mark.parametrize("dark", [False, True], ids=["light", "dark"])
-in_each_width = pytest.mark.parametrize("width", [375, 1280])
+in_each_look = pytest.mark.parametrize(
+    ("width", "dark"),
+    [
+        pytest.param(375, True, id="narrow-dark"),
+        pytest.param(375, False, id="narrow-light", marks=pytest.mark.campaign),
+        pytest.param(1280, True, id="wide-dark", marks=pytest.mark.campaign),
+        pytest.param(1280, False, id="wide-light", marks=pytest.mark.campaign),
+    ],
+)
 
 
 class QuietHandler(SimpleHTTPRequestHandler):
@@ -137,7 +144,6 @@ def look(page: Page, *, width: int, dark: bool) -> dict[str, Any]:
 
 
 @in_each_look
-@in_each_width
 def test_the_documentation_can_be_read(
     page: Page, site: str, complaints: list[str], width: int, dark: bool
 ) -> None:
@@ -171,7 +177,6 @@ def failure_pages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 @in_each_look
-@in_each_width
 def test_the_page_of_each_kind_of_failure_can_be_read(
     page: Page, failure_pages: dict[str, str], complaints: list[str], width: int, dark: bool
 ) -> None:
@@ -185,6 +190,7 @@ def test_the_page_of_each_kind_of_failure_can_be_read(
     assert complaints == []
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("kind", "width", "dark"),
     [

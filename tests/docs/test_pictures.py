@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from playwright.sync_api import Browser, Page
 
-pytestmark = pytest.mark.process
+pytestmark = pytest.mark.campaign
 
 ROOT = Path(__file__).parents[2]
 WIDTH = 1000

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.engine import State
 
-pytestmark = pytest.mark.process
+pytestmark = pytest.mark.campaign
 
 EXAMPLE = Path(demo_kill.__file__).parent
 REQUESTS_PER_VERSION = 80

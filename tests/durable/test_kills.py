@@ -80,6 +80,7 @@ def kill(owners: Owners, pid: int, how: signal.Signals = signal.SIGKILL) -> int 
     return owners.exit_code(pid)
 
 
+@pytest.mark.campaign
 def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
     ends = [(signal.SIGKILL, False)] * scaled(6)
     ends += [(signal.SIGTERM, False), (signal.SIGTERM, True)] * scaled(1)

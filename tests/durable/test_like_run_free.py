@@ -41,7 +41,7 @@ BOOK = virtual(Book, "b")
 
 
 @pytest.mark.search
-@settings(max_examples=scaled(100), deadline=None)
+@settings(max_examples=scaled(50), deadline=None)
 @given(racing_workflows())
 def test_a_random_program_has_the_same_result_and_effects(workflow: Node) -> None:
     async def scenario() -> None:

@@ -119,6 +119,7 @@ def check_tables(server: PostgresNode, url: str) -> None:
     assert server.sql(f"{doubles} HAVING count(*) > 1", url) == []
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("route", ["direct", "behind PgBouncer"])
 @pytest.mark.parametrize("seed", seeds(1))
 async def test_faults_cause_no_wrong_result_no_double_charge_and_no_lost_permit(

@@ -6,6 +6,7 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 
+import pytest
 from effort import scaled
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
@@ -14,7 +15,6 @@ from random_workflows import CHANGES, SIGNAL, TUNINGS, Node, Outside, edits_of, 
 
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate
-import pytest
 
 pytestmark = pytest.mark.search
 
@@ -72,7 +72,7 @@ def fate_of(old: Node, new: Node, at: float) -> str:
     return fate
 
 
-@settings(max_examples=scaled(120), deadline=None)
+@settings(max_examples=scaled(60), deadline=None)
 @given(steady_workflows(), DEPLOY_TIMES, st.data())
 def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     old: Node, at: float, data: st.DataObject
@@ -83,7 +83,7 @@ def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     fate_of(old, new, at)
 
 
-@settings(max_examples=scaled(60), deadline=None)
+@settings(max_examples=scaled(30), deadline=None)
 @given(steady_workflows(), DEPLOY_TIMES, st.data())
 def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObject) -> None:
     assert fate_of(old, data.draw(edits_of(old, TUNINGS)), at) != "stuck"

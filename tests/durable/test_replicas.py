@@ -407,7 +407,7 @@ async def test_after_crashes_that_were_not_their_fault_runs_are_back_within_seco
     assert service.begun == set(runs)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("killer", "others", "seconds_to_kill", "most_crashes"),
     [("7", 20, 0.2, 10), ("7", 8, 3, 20), ("with a ticker", 0, 0.4, 10)],

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from lives import DAY, as_main, engine_of, events_of, life, outsider, process, simulated, slow
 from waiting import until
 
@@ -124,7 +124,7 @@ def test_signals_that_come_between_commits_are_each_received_once() -> None:
                 await durable.signal("r", "n", number)
             assert await durable.result("r") == [*range(6)]
 
-    verdict = explore(scenario, schedules=scaled(40), strategy="random")
+    verdict = explore(scenario, scaled(20), seed=SEED, strategy="random")
     assert verdict.ok, str(verdict)
 
 

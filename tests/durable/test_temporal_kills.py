@@ -9,6 +9,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 from uuid import uuid4
 
+import pytest
 import temporal_worker
 from effort import scaled
 from lives import Read, ticking
@@ -22,6 +23,8 @@ from effactor.interpreters import Durable
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
     from temporal_node import TemporalNode
+
+pytestmark = pytest.mark.campaign
 
 
 async def test_killed_workers_cause_no_wrong_result(

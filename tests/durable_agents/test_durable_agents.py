@@ -623,6 +623,7 @@ async def test_a_skipped_request_has_no_second_span() -> None:
     assert [span.name.split()[0] for span in spans.get_finished_spans()] == ["chat", "invoke_agent"]
 
 
+@pytest.mark.campaign
 def test_the_sweep_crashes_around_each_call_of_an_agent() -> None:
     deploy(Agent(scripted([2]), tools=[pay]))
 

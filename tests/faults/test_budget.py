@@ -398,7 +398,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
     assert "explore with a smaller max_delay" in failure.explain()
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_lossy_networks_lose_any_number_of_messages() -> None:
     runs = [simulate(replicas, seed=seed, lossy=True) for seed in range(100)]
     assert max(len(run.faults) for run in runs) > 2

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from effort import SEED, scaled
 from faults.programs import CASES
 
 from effactor.interpreters import explore, replay
@@ -40,7 +41,7 @@ def test_a_fault_breaks_who_did_not_expect_it(
 def test_a_fault_spares_who_expected_it(
     kind: str, wrong: Any, right: Any, conditions: dict[str, Any]
 ) -> None:
-    verdict = explore(right, 400, **conditions)
+    verdict = explore(right, scaled(40), seed=SEED, **conditions)
     assert verdict.ok, str(verdict)
 
 

@@ -87,7 +87,7 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
     )
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_processes_come_to_the_same_verdict_with_faults() -> None:
     # The portfolio reduces nothing where faults may come between, in none of its processes.
     count = partial(explore, tells_at_once, 60, faults=Faults(2, crash=True, drop=True))

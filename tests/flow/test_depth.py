@@ -8,6 +8,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import scaled
 from flows import hangs, same
 from workers import Job, log, run
 from worlds import in_one_of_each
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.search
 
-DEEP = 10_000
+DEEP = scaled(2_500)  # Python's recursion ends at 1,000
 AnyFlow = Flow[Any, Any]
 
 

@@ -7,6 +7,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import SEED, scaled
 from workers import Job, check_ends, log, run
 
 from effactor.errors import Timeout
@@ -153,5 +154,5 @@ def test_no_schedule_leaves_a_task_without_its_end(strategy: Any) -> None:
         check_ends()
         assert not system_of(sim.system).cells
 
-    verdict = explore(scenario, schedules=100, seed=1, strategy=strategy)
+    verdict = explore(scenario, scaled(20), seed=SEED, strategy=strategy)
     assert verdict.ok, verdict

@@ -468,7 +468,7 @@ class FarTeller(Teller, dispatcher=FAR):
     pass
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_sweep_finds_no_crash_that_repeats_a_stored_call() -> None:
     def is_paid_once() -> bool:
         return len(set(BANK.keys)) == 2 and len(BANK.calls) <= 3
@@ -499,8 +499,10 @@ def check_only_the_second_was_repeated(log: Path) -> None:
     assert lines[1] == lines[2]
 
 
-@pytest.mark.search
-@pytest.mark.parametrize("engine", [ProcessHosts, pytest.param(RayHosts, marks=pytest.mark.ray)])
+@pytest.mark.process
+@pytest.mark.parametrize(
+    "engine", [ProcessHosts, pytest.param(RayHosts, marks=[pytest.mark.campaign, pytest.mark.ray])]
+)
 async def test_a_killed_host_repeats_only_the_call_in_flight(engine: Any, tmp_path: Path) -> None:
     async with ActorSystem(dispatchers={FAR: engine(1)}) as system:
         ref = await system.spawn(Mortal, "mortal", dispatcher=FAR)

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ray_cluster import INSIDE, add_node, isolated, two_nodes
+from ray_cluster import INSIDE, add_node, isolated, new_cluster
 from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, pool
@@ -59,14 +59,24 @@ async def both_workers(workers: ActorRef[object], folder: Path) -> list[asyncio.
 
 
 @pytest.mark.timeout(900)
-def test_the_tests_on_ray_pass() -> None:
-    paths = "tests/hosts", "docs/examples/primes"
-    command = isolated(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-v", *paths)
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        pytest.param(["tests/hosts/test_ray.py"], id="one node"),
+        pytest.param(
+            ["tests/hosts", "docs/examples/primes", "-m", "ray"],
+            id="two nodes",
+            marks=pytest.mark.campaign,
+        ),
+    ],
+)
+def test_the_tests_on_ray_pass(arguments: list[str]) -> None:
+    command = isolated(sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-v", *arguments)
     environment = {name: it for name, it in os.environ.items() if not name.startswith("PYTEST_")}
     # It prints into this test's output, so the report is there also after a timeout.
     ended = subprocess.run(command, cwd=ROOT, env=environment, check=False)
     if ended.returncode:
-        again = f"python tests/support/ray_cluster.py pytest {' '.join(paths)}"
+        again = f"python tests/support/ray_cluster.py pytest {' '.join(arguments)}"
         pytest.fail(f"the report of the tests on Ray is below; to repeat: {again}", pytrace=False)
 
 
@@ -75,7 +85,7 @@ def test_the_cluster_refuses_to_start_outside_its_namespace(
 ) -> None:
     monkeypatch.setitem(sys.modules, "ray", None)  # not even if this test fails
     monkeypatch.delenv(INSIDE, raising=False)
-    with pytest.raises(OSError, match="Ray listens on every interface"), two_nodes(1):
+    with pytest.raises(OSError, match="Ray listens on every interface"), new_cluster(1, cpus=1):
         pass
 
 
@@ -153,6 +163,7 @@ async def test_a_host_that_ray_calls_unavailable_is_killed_and_never_used_again(
         await until(lambda: not lives(pid))
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_a_host_that_is_lost_before_it_has_started_is_replaced() -> None:
     actors = import_module("ray._private.state").actors
@@ -191,6 +202,7 @@ async def test_a_host_has_run_its_exit_hooks_when_the_shutdown_ends(tmp_path: Pa
     await until(lambda: not lives(pid))
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_a_pool_becomes_whole_again_after_a_node_is_killed(
     ray_cluster: Any, tmp_path: Path

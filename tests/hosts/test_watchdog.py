@@ -23,7 +23,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 
 ENGINES = [
     pytest.param(ProcessHosts, marks=pytest.mark.process, id="process"),
-    pytest.param(RayHosts, marks=[pytest.mark.process, pytest.mark.ray], id="ray"),
+    pytest.param(RayHosts, marks=[pytest.mark.campaign, pytest.mark.ray], id="ray"),
 ]
 
 

@@ -12,7 +12,7 @@ from effactor import Actor, ActorSystem, handler
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-pytestmark = pytest.mark.process  # and only `make test-all` installs them
+pytestmark = pytest.mark.process
 
 
 async def anyio_threads() -> Any:

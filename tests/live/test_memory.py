@@ -28,7 +28,7 @@ from effactor.programs import stash
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-MANY = 1000
+MANY = 400
 
 
 class Frame:

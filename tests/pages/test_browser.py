@@ -32,6 +32,10 @@ pytestmark = pytest.mark.process
 ROOT = Path(__file__).parents[2]
 LOOK = (ROOT / "tests/docs/look.js").read_text("utf-8")
 HOSTILE_RUN = urlencode({"id": HOSTILE + "x" * 100})
+FURTHER_VIEWS = (
+    *("stuck", "run?id=export/09", "restart?id=t-101", "restart-all"),
+    *("actors?id=B7", "limits", "replicas"),
+)
 # A field scrolls. A row of a timeline is one line, and opens to its whole values.
 ONE_LINE = ("INPUT.", "SPAN.what", "SPAN.outcome", "CODE.outcome")
 
@@ -100,15 +104,9 @@ def test_the_picture_of_the_guide(page: Page, site: Site, tmp_path: Path) -> Non
     "view",
     [
         "./",
-        "stuck",
-        "run?id=export/09",
         f"run?{HOSTILE_RUN}",
         f"signal?{HOSTILE_RUN}",
-        "restart?id=t-101",
-        "restart-all",
-        "actors?id=B7",
-        "limits",
-        "replicas",
+        *(pytest.param(view, marks=pytest.mark.campaign) for view in FURTHER_VIEWS),
     ],
     ids=lambda view: view[:20],
 )

@@ -1,6 +1,6 @@
 """Three real processes and a real server under every kind of fault keep the guide's promises.
 
-A round has each fault once, in a random order, and takes under a minute. `make chaos` runs 12;
+A round has each fault once, in a random order, and takes under a minute. The campaign runs some;
 in every second one, a fault can come while the processes recover from the last one.
 tests/support/chaos_history.py says how it is judged. A failure names the folder with the log.
 """

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import Run, outcome
+from effort import SEED, scaled
 from waiting import until
 
 from effactor import (
@@ -1337,5 +1338,5 @@ def test_in_every_order_stops_restarts_and_self_asks_come_to_an_end() -> None:
         last = log.events.count("made")
         assert [log.events.count(f"stopped {n}") for n in range(1, last + 1)] == [1] * last
 
-    verdict = explore(scenario, schedules=300, max_delay=100)
+    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=100)
     assert verdict.ok, verdict.failure and verdict.failure.explain()

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from common import Refused, log
+from effort import SEED, scaled
 from worlds import World, in_one_world
 
 from effactor import Actor, ActorRef, ActorSystem, Message, handler
@@ -609,7 +610,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
         assert list(system_of(system).cells) == ["/helper"]
         assert await helper.ask(Work(9)) == 9
 
-    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf)
+    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import outcome
+from effort import SEED, scaled
 from waiting import until
 
 from effactor import (
@@ -601,7 +602,7 @@ def test_in_every_order_a_pool_loses_nothing() -> None:
         await ref.join()
         assert not system_of(sim.system).cells
 
-    verdict = explore(scenario, schedules=200)
+    verdict = explore(scenario, scaled(50), seed=SEED)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 

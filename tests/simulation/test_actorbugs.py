@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import get_args
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled, seeds
 
 from benchmarks.actorbugs import BUGS, Bug, Kind, peers, processes, replaying, shrinking, twins
 from benchmarks.actorbugs.__main__ import main
@@ -23,8 +23,13 @@ from effactor.interpreters import explore, replay, simulate
 
 
 def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:
-    marks = {bug.name: pytest.mark.campaign for bug in processes.BUGS}
-    cases = [pytest.param(bug, id=bug.name, marks=marks.get(bug.name, ())) for bug in bugs]
+    """Run a test with each bug: the gate with the first of each kind, and the campaign the rest."""
+    first_of_kind: dict[Kind, Bug] = {}
+    cases = []
+    for bug in bugs:
+        is_first = bug not in processes.BUGS and first_of_kind.setdefault(bug.kind, bug) is bug
+        marks = () if is_first else pytest.mark.campaign
+        cases.append(pytest.param(bug, id=bug.name, marks=marks))
     return pytest.mark.parametrize("bug", cases)
 
 
@@ -44,7 +49,7 @@ def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
     assert str(first.error) == str(failure.error)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @each
 def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
     # Level by level, from the default order: the first failure has the fewest deviations.
@@ -61,7 +66,7 @@ def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
 @pytest.mark.search
 @each
 def test_the_twin_passes(bug: Bug) -> None:
-    verdict = explore(bug.fixed, scaled(10), **bug.twin_conditions)
+    verdict = explore(bug.fixed, scaled(10), SEED, **bug.twin_conditions)
     assert verdict.ok, str(verdict)
 
 
@@ -81,13 +86,13 @@ def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
 @each
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
-    for seed in range(scaled(1)):
+    for seed in seeds(1):
         run = simulate(bug.fixed, seed, max_delay=bug.twin_conditions["max_delay"])
         failed = [record.subject for record in run.trace.records if record.kind == "failure"]
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []
 
 
-@each
+@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
 def test_what_is_known_about_it_is_complete(bug: Bug) -> None:
     assert bug.name == bug.scenario.__name__
     assert bug.fixed.__name__ == f"{bug.name}_fixed"
@@ -103,7 +108,7 @@ def test_there_are_enough_of_all_kinds_and_faults() -> None:
     assert kinds == {"crash", "restart", "drop", "duplicate", "reorder", "partition"}
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> None:
     programs = ["--only", "lost_update", "--only", "write_behind"]
     arguments = ["--seeds", "2", "--jobs", "2", "--strategies", "random,deviations"]
@@ -119,7 +124,7 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
     assert rows["| deviations"].startswith("| deviations | 2 of 2 | 0 |")
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixture[str]) -> None:
     programs = ["--only", "lost_update", "--only", "write_behind"]
     assert main(["--seeds", "1", *programs, "--strategies", "deviations,dpor"]) == 0
@@ -130,7 +135,7 @@ def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixtur
     assert main(["--seeds", "1", "--only", "write_behind", "--strategies", "dpor"]) == 0
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["--seeds", "2", "--limit", "3", "--only", "lost_update"]
     assert main([*arguments, "--strategies", "deviations"]) == 1
@@ -139,12 +144,14 @@ def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> N
     assert "| deviations | 0 of 1 | 2 |" in text
 
 
+@pytest.mark.campaign
 def test_the_runner_refuses_an_unknown_strategy(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--strategies", "luck"])
     assert "got 'luck'" in capsys.readouterr().err
 
 
+@pytest.mark.campaign
 def test_figures_are_those_of_the_seeds() -> None:
     bugs = [bug for bug in BUGS if bug.name == "last_seat"]
     one = Search("last_seat", "random", (2, 4, None), 9, 4000.0)
@@ -160,7 +167,7 @@ def test_figures_are_those_of_the_seeds() -> None:
     ]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -174,7 +181,7 @@ def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     assert lines[1].startswith("2 of 3 runs, ")
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -190,7 +197,7 @@ def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     assert shrinking.share([missed]) == 0.5
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_twin_that_fails_is_told(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -209,7 +216,7 @@ def test_a_twin_that_fails_is_told(
     assert failed.startswith("lost_update: ")
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_tools_are_compared_and_one_that_hangs_is_stopped(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

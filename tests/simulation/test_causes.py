@@ -263,7 +263,7 @@ def test_endless_recursion_is_called_that() -> None:
     def scenario(sim: Simulation) -> None:
         walk(0)
 
-    text = failure_of(scenario).explain()
+    text = failure_of(scenario, audit=0).explain()
     assert "infinite recursion: " in text
     assert "call each other" in text
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+import pytest
+
 from effactor import (
     Actor,
     ActorRef,
@@ -22,7 +24,6 @@ from effactor import (
 from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import AskFailed, Deadlock
 from effactor.interpreters import explore, simulate
-import pytest
 
 if TYPE_CHECKING:
     from collections.abc import Callable

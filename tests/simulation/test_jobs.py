@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
     from effactor.interpreters import Verdict
 
+pytestmark = pytest.mark.campaign
+
 
 def told(verdict: Verdict) -> tuple[Any, ...]:
     failure = verdict.failure
@@ -33,7 +35,6 @@ def told(verdict: Verdict) -> tuple[Any, ...]:
     )
 
 
-@pytest.mark.search
 @pytest.mark.parametrize(
     ("scenario", "strategy", "jobs"),
     [
@@ -52,7 +53,6 @@ def test_the_verdict_is_the_same_for_any_number_of_jobs(
     assert told(shared) == told(alone)
 
 
-@pytest.mark.search
 def test_a_failure_that_another_process_found_can_be_replayed() -> None:
     failure = explore(races.rarely_one, strategy="random", jobs=2).failure
     assert failure is not None
@@ -60,7 +60,6 @@ def test_a_failure_that_another_process_found_can_be_replayed() -> None:
     assert isinstance(replay(races.rarely_one, failure.token).error, AssertionError)
 
 
-@pytest.mark.search
 def test_progress_is_told_while_processes_work() -> None:
     seen: list[tuple[int, int]] = []
     explore(races.never_none, 200, jobs=2, progress=lambda runs, steps: seen.append((runs, steps)))
@@ -68,7 +67,6 @@ def test_progress_is_told_while_processes_work() -> None:
     assert seen == sorted(seen)
 
 
-@pytest.mark.search
 def test_a_scenario_that_cannot_be_sent_is_refused_with_the_way_out() -> None:
     def local(sim: Simulation) -> None: ...
 
@@ -77,13 +75,11 @@ def test_a_scenario_that_cannot_be_sent_is_refused_with_the_way_out() -> None:
     assert "top level of a module" in str(e.value)
 
 
-@pytest.mark.search
 def test_a_process_that_dies_is_an_error_and_no_hang() -> None:
     with pytest.raises(RuntimeError, match="one of jobs=2 processes ended too early"):
         explore(races.ends_its_process, jobs=2)
 
 
-@pytest.mark.process
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])
 def test_processes_end_with_the_one_that_explores(how: signal.Signals) -> None:
     program = "import races; from effactor.interpreters import explore; "
@@ -102,28 +98,24 @@ def test_processes_end_with_the_one_that_explores(how: signal.Signals) -> None:
                 os.killpg(exploring.pid, signal.SIGKILL)
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("strategy", ["exhaustive", "deviations", "dpor"])
 def test_a_strategy_that_goes_step_by_step_is_refused(strategy: str) -> None:
     with pytest.raises(ValueError, match=re.escape(f"'{strategy}' derives each schedule from")):
         explore(races.few, strategy=strategy, jobs=2)
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("jobs", [0, -1, True, 1.5, "2"])
 def test_a_number_of_jobs_that_is_none_is_refused(jobs: Any) -> None:
     with pytest.raises(ValueError, match="explore: jobs must be an integer >= 1"):
         explore(races.few, jobs=jobs)
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("budget", [0, -1.0, float("nan"), True, "1"])
 def test_a_budget_that_is_none_is_refused(budget: Any) -> None:
     with pytest.raises(ValueError, match="explore: budget must be a number of seconds above 0"):
         explore(races.few, budget=budget)
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_no_schedule_begins_after_the_budget_is_spent(jobs: int) -> None:
     verdict = explore(races.never_none, 1_000_000, budget=1e-9, jobs=jobs)

@@ -12,7 +12,7 @@ import pytest
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate
 
-pytestmark = pytest.mark.process  # the quick tests are collected without these libraries
+pytestmark = pytest.mark.process  # `make test` collects this file without these libraries
 
 
 async def with_aiohttp() -> None:

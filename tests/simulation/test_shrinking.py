@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -> None:
     results = measured(range(26), seeds=1, limit=150, strategy="pos")
     assert len(results) >= 12
@@ -227,7 +227,7 @@ def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_tak
                 assert setup.repeat(Retracing(script, "places")).ok
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_shrinking_counts_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = [0]
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
+from effort import SEED, scaled
 
 from effactor import Actor, MemoryMailbox, Message, SendOptions, free_ask, free_tell, handler
 from effactor.actors import CancellationToken, Order, Overflow
@@ -25,7 +26,7 @@ pytestmark = pytest.mark.search
 
 PRODUCERS = 3
 MESSAGES = 4
-SCHEDULES = 16
+SCHEDULES = scaled(6)
 
 
 @dataclass(frozen=True)
@@ -123,7 +124,7 @@ def test_each_message_is_handled_refused_or_a_dead_letter(
     overflow: Overflow, order: Order, mode: HowToStop | None, failing: bool
 ) -> None:
     verdict = explore(
-        scenario_of(overflow, order, mode, failing), schedules=SCHEDULES, strategy="random"
+        scenario_of(overflow, order, mode, failing), SCHEDULES, seed=SEED, strategy="random"
     )
     assert verdict.failure is None, verdict.failure.explain()
 

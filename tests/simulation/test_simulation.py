@@ -823,7 +823,7 @@ def draws(sim: Simulation) -> list[int]:
     return sim.run_all([drawn(inventory), drawn(inventory)])
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("strategy", ["random", "exhaustive", "deviations", "portfolio"])
 def test_programs_that_draw_at_random_are_no_failure(strategy: str) -> None:
     for seed in range(5):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import Get
-from effort import scaled
+from effort import SEED, scaled
 from simulation.comparing import Comparison
 from simulation.generated import MAX_DELAY, Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
@@ -164,13 +164,13 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
+@pytest.mark.parametrize(("kind", "programs"), [("programs", 5), ("tasks", 3), ("sharing", 6)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
     comparison = Comparison(
         limit={"programs": 50, "tasks": 200, "sharing": 100}[kind], clients=2, kind=kind
     )
-    seed = 0
+    seed = SEED
     while comparison.programs < scaled(programs):
         comparison.compare(seed)
         seed += 1

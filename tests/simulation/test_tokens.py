@@ -81,7 +81,7 @@ def test_what_is_written_can_be_read() -> None:
         assert decode(recording.encode(), "shop") == recording
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []
     for number in (5, 50):

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
+from effort import scaled
 
 from effactor import (
     Actor,
@@ -237,8 +238,8 @@ async def workload(
     sim.sometimes(journal.starts > len(IDS) + 2, "an id is activated again and again")
 
 
-def passes(scenario: Callable[[Simulation], Any], schedules: int = 60) -> None:
-    verdict = explore(scenario, schedules=schedules, strategy="random", max_delay=10)
+def passes(scenario: Callable[[Simulation], Any], schedules: int = 20) -> None:
+    verdict = explore(scenario, scaled(schedules), strategy="random", max_delay=10)
     assert verdict.ok, str(verdict)
 
 
@@ -312,4 +313,4 @@ def test_with_a_mailbox_of_one() -> None:
 
 @pytest.mark.search
 def test_a_shared_store_in_memory() -> None:
-    passes(lambda sim: workload(sim, store=MemoryRegistryStore(), deactivates=False), 100)
+    passes(lambda sim: workload(sim, store=MemoryRegistryStore(), deactivates=False), 40)

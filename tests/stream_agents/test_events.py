@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
+from effort import SEED, scaled
 from waiting import until
 
 from effactor.errors import MessageDropped
@@ -670,5 +671,5 @@ def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:
         await first.stop()
         assert got == {"a": [0, 1, 2, 3], "b": [0, 1, 2, 3]}
 
-    verdict = explore(scenario, schedules=100, max_delay=100)
+    verdict = explore(scenario, scaled(30), seed=SEED, max_delay=100)
     assert verdict.ok, verdict

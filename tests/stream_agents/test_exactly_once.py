@@ -24,7 +24,7 @@ from waiting import until
 
 from effactor.stream_agents import App, StreamT
 
-pytestmark = pytest.mark.process
+pytestmark = pytest.mark.campaign
 
 EVENTS: Final = 10_000
 ITEMS: Final = 100

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import pytest
 from effort import scaled
 from held_commits import HeldCommits
 from hypothesis import given, settings
@@ -16,7 +17,6 @@ from worlds import in_one_of_each
 
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamT, hopping
-import pytest
 
 if TYPE_CHECKING:
     from worlds import World

@@ -8,11 +8,13 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
 from kafka_node import PEERS, KafkaAddress
 from kafka_servers import new_name
 
 from effactor.stream_agents import App, Record, StreamT
-import pytest
+
+pytestmark = pytest.mark.campaign
 
 PEER: Final = Path(__file__).parents[1] / "support" / "faust_peer.py"
 
@@ -22,7 +24,6 @@ class Numbers(Record):  # Faust's class has another name
     b: int
 
 
-@pytest.mark.process
 async def test_events_and_asks_go_in_both_directions(
     kafka_server: KafkaAddress, tmp_path: Path
 ) -> None:

@@ -7,7 +7,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from hypothesis import given
 from hypothesis import strategies as st
 from watched_sources import Watched
@@ -191,5 +191,5 @@ async def is_cancelled_anywhere(sim: Simulation) -> None:
 
 @pytest.mark.search
 def test_in_any_order_all_is_closed_once_after_a_cancellation() -> None:
-    verdict = explore(is_cancelled_anywhere, schedules=scaled(60))
+    verdict = explore(is_cancelled_anywhere, scaled(60), seed=SEED)
     assert verdict.ok, verdict

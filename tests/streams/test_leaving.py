@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
+from effort import SEED, scaled
 from watched_sources import Watched
 
 from effactor import ActorSystem, fail, free_call, free_sleep, pure
@@ -141,7 +142,7 @@ async def wild(sim: Simulation) -> None:
 
 @pytest.mark.search
 def test_no_order_of_events_loses_an_item_or_leaves_a_source_open() -> None:
-    verdict = explore(wild, schedules=300, max_delay=100)
+    verdict = explore(wild, scaled(60), seed=SEED, max_delay=100)
     assert verdict.ok, verdict
 
 

@@ -39,7 +39,8 @@ def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
                 asyncio.run(test(engine))
 
         marked = [
-            pytest.param(kind, marks=() if kind in _QUICK else pytest.mark.process) for kind in kinds
+            pytest.param(kind, marks=() if kind in _QUICK else pytest.mark.process)
+            for kind in kinds
         ]
         return pytest.mark.parametrize("kind", marked)(run)
 

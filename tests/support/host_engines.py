@@ -33,7 +33,7 @@ REAL: Final[dict[str, Callable[[], Hosts]]] = {
 }
 """The engines with real processes, by name."""
 
-MARKS: Final = {"process": [pytest.mark.process], "ray": [pytest.mark.process, pytest.mark.ray]}
+MARKS: Final = {"process": [pytest.mark.process], "ray": [pytest.mark.campaign, pytest.mark.ray]}
 SELECTED: Final = os.environ.get("EFFACTOR_TEST_HOSTS", "simulator,process,ray").split(",")
 
 

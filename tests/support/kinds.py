@@ -53,6 +53,17 @@ def _needs_another_process(item: pytest.Item) -> bool:
     return item.path != item.config.rootpath / "README.md"
 
 
+def _tests_the_broker_on_redis(item: pytest.Item) -> bool:
+    """Tell whether it tests `RedisBroker`. Of that, the gate tests only the mailboxes."""
+    if item.path.parent.name == "remote":
+        return item.path.name != "test_mailboxes.py"
+    if item.path.parent.name not in {"brokers", "stream_agents", "middleware"}:
+        return False
+    _, _, parameters = item.name.removesuffix("]").partition("[")
+    is_case_of_redis = not {"redis", "model"}.isdisjoint(parameters.split("-"))
+    return is_case_of_redis or item.path.name.startswith("test_redis")
+
+
 def _may_draw_other_cases(item: pytest.Item) -> bool:
     """Tell whether a campaign gives a test of the gate other seeds or more examples."""
     if not isinstance(item, pytest.Function) or _has_mark(item, "process"):
@@ -78,6 +89,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
+        if _tests_the_broker_on_redis(item):
+            item.add_marker(pytest.mark.campaign)
     part = config.getoption("part")
     if part is not None:
         config.option.markexpr = ""  # the default leaves the campaign out

@@ -1,4 +1,4 @@
-"""A Ray cluster of two nodes, for the tests and the benchmarks.
+"""A Ray cluster, for the tests and the benchmarks.
 
 Ray listens on every interface, so it starts only in a network namespace that has only loopback:
 
@@ -73,7 +73,7 @@ def add_node(cluster: Any, **options: object) -> Any:
 
 
 @contextmanager
-def two_nodes(cpus: int) -> Generator[Any]:
+def new_cluster(nodes: int, cpus: int) -> Generator[Any]:
     """Start a cluster with *cpus* on each node, connect this process, and yield Ray's `Cluster`."""
     up = [name for _, name in socket.if_nameindex() if flags(name) & UP]
     if up != ["lo"] or INSIDE not in os.environ:
@@ -90,7 +90,7 @@ def two_nodes(cpus: int) -> Generator[Any]:
             ray: Any = import_module("ray")
             cluster = import_module("ray.cluster_utils").Cluster()
             try:
-                for _ in range(2):
+                for _ in range(nodes):
                     add_node(cluster, num_cpus=cpus)
                 os.environ["RAY_ADDRESS"] = cluster.address  # for `ray.init()` of other processes
                 ray.init(log_to_driver=False, logging_level="ERROR")

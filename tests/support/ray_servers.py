@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import hanging
 import pytest
-from ray_cluster import INSIDE, two_nodes
+from ray_cluster import INSIDE, new_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,9 +26,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 @pytest.fixture(scope="session", autouse=INSIDE in os.environ)
-def ray_cluster() -> Iterator[Any]:
-    """Ray's `Cluster`: two nodes, to which this process is connected."""
-    with pytest.MonkeyPatch.context() as patch, two_nodes(cpus=2) as cluster:
+def ray_cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
+    """Ray's `Cluster`, to which this process is connected. Only the campaign needs two nodes."""
+    is_campaign = any(item.get_closest_marker("campaign") for item in request.session.items)
+    nodes = 2 if is_campaign else 1
+    with pytest.MonkeyPatch.context() as patch, new_cluster(nodes, cpus=2) as cluster:
         # The start of a host can take a minute, in which the event loop has no events.
         patch.setattr(hanging, "SILENCE_TIMEOUT", 70.0)
         yield cluster

@@ -222,13 +222,10 @@ WORLDS: list[World] = [
 ONE_OF_EACH: Final = [WORLDS[0], WORLDS[3]]
 """A live world and a simulated one."""
 
-SLOW: Final = {"queued", "tasks", "simulated-1", "simulated-placed"}
-"""The worlds that `make test` leaves to `make test-all`."""
-
 
 def marks_of(world: World) -> list[pytest.MarkDecorator]:
-    """Return the marks of a test in a world."""
-    return [pytest.mark.search] if world.name in SLOW else []
+    """Return the marks of a test in a world: `make test` leaves the further worlds to the gate."""
+    return [] if world in ONE_OF_EACH else [pytest.mark.search]
 
 
 def _in(worlds: list[World]) -> list[ParameterSet]:

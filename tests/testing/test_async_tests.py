@@ -88,7 +88,7 @@ def test_counts(sim, counter):
     result.stdout.fnmatch_lines(["*add_one#2 began before add_one#1 received the reply*"])
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
 def test_all_async_tests_of_a_suite_are_explored_on_request(
     session: Session, pytester: pytest.Pytester, mode: tuple[str, str]
@@ -135,7 +135,7 @@ def test_runs(): assert (len(runs) > 3) == EXPLORED
     session(body, *mode, *command_of(result)).assert_outcomes(failed=1)
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_a_test_that_cannot_be_simulated_runs_as_usual_and_is_counted(session: Session) -> None:
     body = """
 import asyncio, os, socket, unittest, pytest_asyncio
@@ -215,7 +215,7 @@ async def test_asks(): os.system("")
     )
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_decorator_or_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
     body = f"""{BANK}
 async def pay_twice():
@@ -268,7 +268,7 @@ async def test_uses(): await asyncio.gather(use(), use())
     session(body, FEW).assert_outcomes(passed=2)
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_the_counts_of_many_tests_are_short_also_with_several_processes(session: Session) -> None:
     body = """
 import asyncio, os
@@ -294,7 +294,7 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
     )
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("options", "failed"),
     [
@@ -332,7 +332,7 @@ def failures(result: pytest.RunResult) -> set[str]:
     return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_failure_is_reported_unless_it_comes_from_repeating_the_test(session: Session) -> None:
     body = """
 import asyncio, itertools, random
@@ -390,7 +390,7 @@ async def test_set_and_race():
     )
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
     body = f"""{BANK}
 import logging, unittest
@@ -416,7 +416,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_an_attempt_that_is_abandoned_leaves_nothing_behind(session: Session) -> None:
     body = """
 import asyncio, gc, logging, os, socket, warnings
@@ -443,7 +443,7 @@ def test_next(): gc.collect()
     assert result.stdout.str().count("WARNING  root") == 1
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_limit_of_pytest_timeout_ends_the_search_and_not_the_test(session: Session) -> None:
     body = """
 import asyncio
@@ -455,7 +455,7 @@ async def test_many(): await asyncio.gather(*[asyncio.sleep(0.01) for _ in range
     session(body, *AUTO, *options).assert_outcomes(passed=1)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
     body = """
 import anyio
@@ -476,7 +476,7 @@ async def test_sleeps(group):
     result.assert_outcomes(passed=1, deselected=1)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     "backend", ['"trio"', '("trio", {})', '("asyncio", {"loop_factory": Own})']
 )

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import pytest
-from effort import scaled
+from effort import seeds
 from typing_extensions import override
 from workload import HANDLERS, KNOCKS, Ledger, Note, Read, everything
 
@@ -111,7 +111,7 @@ def failure_of(verdict: Verdict) -> Failure:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("seed", range(scaled(1)))
+@pytest.mark.parametrize("seed", seeds(1))
 def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
     async def check(outcome: Succeeded[list[str]], system: ActorSystem) -> None:
         written, knocks = await system.ask(virtual(Ledger, "b"), Read())

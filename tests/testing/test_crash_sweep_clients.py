@@ -96,6 +96,7 @@ def sell_within_limit() -> Do[None]:
     yield from Limit("stock", 1).with_permit(take_one())
 
 
+@pytest.mark.campaign
 def test_a_race_that_needs_three_runs_and_a_crash_is_found_and_replayed() -> None:
     def sweep(**options: Any) -> Verdict:
         three = starts(a=sell("a"), b=sell("b"), c=sell("c"))

@@ -410,6 +410,7 @@ def test_it_finds_and_explains_the_bug_and_its_token_replays_it(bug: Bug) -> Non
     assert replayed.failure.deviations[0] == failure.deviations[0]
 
 
+@pytest.mark.campaign
 @each_bug
 def test_it_passes_the_mended_twin(bug: Bug) -> None:
     verdict = bug.sweep(has_bug=False)

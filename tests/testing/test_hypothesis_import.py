@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+
 import pytest
 
 pytestmark = pytest.mark.process

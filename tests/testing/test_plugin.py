@@ -87,7 +87,7 @@ def test_how_many():
     session(body, "--effactor-strategy=portfolio").assert_outcomes(passed=3)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_default_number_is_as_stated(session: Session) -> None:
     body = """
 runs = []
@@ -294,7 +294,7 @@ def test_a_token_of_another_test_is_refused(session: Session) -> None:
     result.stdout.fnmatch_lines(["*does not belong to the scenario 'test_b'*"])
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_processes_share_the_schedules_of_a_test(session: Session) -> None:
     body = """
 @pytest.mark.parametrize("k", [2])

@@ -40,6 +40,7 @@ def red(result: pytest.RunResult, kind: str = "FAILED") -> set[str]:
 # ------------------------------------------------------------------------ the run on asyncio
 
 
+@pytest.mark.campaign
 def test_what_is_red_on_asyncio_is_red_with_explore(
     session: Session, pytester: pytest.Pytester
 ) -> None:
@@ -89,6 +90,7 @@ async def test_expected(): assert is_simulated()
     assert kept(pytester) == []
 
 
+@pytest.mark.campaign
 def test_the_run_on_asyncio_has_fixtures_and_output_of_its_own(session: Session) -> None:
     body = f"""{PRELUDE}
 events = []
@@ -131,6 +133,7 @@ def reports(pytestconfig): pytestconfig.pluginmanager.register(Reports())
     assert printed == ["simulated: True"]
 
 
+@pytest.mark.campaign
 def test_a_test_for_the_simulator_does_not_need_asyncio(session: Session) -> None:
     body = f"""{PRELUDE}
 from effactor.interpreters import cancel_anywhere
@@ -177,6 +180,7 @@ async def test_a_long_timeout_is_no_long_wait():
     )
 
 
+@pytest.mark.campaign
 def test_a_hang_on_asyncio_beside_a_distant_timer_meets_its_time_limit(session: Session) -> None:
     body = f"""{PRELUDE}
 @pytest.mark.timeout(1)
@@ -244,6 +248,7 @@ async def service():
 """
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("plugin", [WITH_ASYNCIO, WITH_ANYIO], ids=["pytest-asyncio", "anyio"])
 def test_a_shared_async_fixture_keeps_only_the_users_of_its_loop_from_being_explored(
     session: Session, pytester: pytest.Pytester, plugin: str
@@ -298,6 +303,7 @@ async def test_once(service): assert made == [False]
 # ------------------------------------------------------------------------ the counts
 
 
+@pytest.mark.campaign
 def test_the_summary_counts_each_test_of_each_framework(session: Session) -> None:
     body = f'''{PRELUDE}
 import tornado.testing
@@ -371,6 +377,7 @@ def test_each_kind_of_limit_ends_a_search_that_passes(
     result.stdout.fnmatch_lines(["*test_many: the limit of pytest-timeout ended the search after*"])
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("method", ["signal", "thread"])
 def test_a_limit_within_a_run_blames_no_schedule_and_loses_no_failure(
     session: Session, pytester: pytest.Pytester, method: str

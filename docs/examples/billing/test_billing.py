@@ -145,6 +145,7 @@ def sweep(*customers: Customer) -> Verdict:
     )
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize(("declines", "webhooks"), [(0, 2), (1, 0)])
 def test_a_customer_pays_once_wherever_the_process_dies(declines: int, webhooks: int) -> None:
     verdict = sweep(Customer("ada", renews_on=1, declines=declines, webhooks=webhooks))

@@ -35,7 +35,7 @@ def crashes(sim: Simulation) -> None:
         assert dict(database.execute("SELECT * FROM stock"))["tea"] == 2 - len(sales)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_crashes_lose_no_order_and_repeat_none() -> None:
     faults = Faults(budget=2, restart=True, drop=True)
     verdict = explore(crashes, schedules=300, faults=faults, max_delay=100)
@@ -43,7 +43,7 @@ def test_crashes_lose_no_order_and_repeat_none() -> None:
 
 
 # `make demo-redis` kills the third process, payment.
-@pytest.mark.process
+@pytest.mark.campaign
 @pytest.mark.parametrize("killed", ["inventory", "ledger"])
 def test_the_totals_are_the_same_after_kill_9(killed: str) -> None:
     """Run the commands of compose.yaml, and kill a process."""

@@ -13,7 +13,10 @@ SCRIPT = Path(__file__).with_name("primes.py")
 @pytest.mark.process
 @pytest.mark.parametrize(
     "engine",
-    [pytest.param([], id="process"), pytest.param(["--ray"], id="ray", marks=pytest.mark.ray)],
+    [
+        pytest.param([], id="process"),
+        pytest.param(["--ray"], id="ray", marks=[pytest.mark.campaign, pytest.mark.ray]),
+    ],
 )
 def test_it_counts_the_primes_and_shows_its_progress(engine: list[str]) -> None:
     command = [sys.executable, str(SCRIPT), "100000", "--workers", "2", *engine]

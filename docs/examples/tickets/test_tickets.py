@@ -79,7 +79,7 @@ async def a_declined_card_and_a_late_payment() -> None:
     assert provider.paid == {"bob": PRICE}
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("scenario", "schedules"),
     [(two_customers_at_once, 50), (a_declined_card_and_a_late_payment, 15)],
@@ -116,14 +116,14 @@ def sweep(card: str) -> Verdict:
     )
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("card", ["visa", "blocked", "slow"])
 def test_only_the_buyer_pays_wherever_the_process_dies(card: str) -> None:
     verdict = sweep(card)
     assert verdict.ok, str(verdict)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_both_find_a_planted_bug(monkeypatch: pytest.MonkeyPatch) -> None:
     async def charge_with_a_new_key(self: Payments, order: str, card: str, cents: int) -> None:
         await self.post("/charges", uuid4().hex, order=order, card=card, cents=cents)
@@ -191,7 +191,7 @@ def test_each_request_has_one_trace_its_own_id_and_metrics() -> None:
     assert [steps <= each for each in names.values()] == [True, True]
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_the_real_service_survives_kill_9(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CUSTOMERS", "250")
     command = [sys.executable, str(Path(__file__).with_name("demo_kill.py"))]

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from compat.autogen.agents import ONE, Note, Quick, Recorder, engine_with
+from effort import SEED, scaled
 
 from effactor.compat.autogen import LocalAgentEngine, MessageChannel, TopicSubscription
 from effactor.errors import ActorStopped
@@ -53,7 +54,7 @@ def test_in_each_order_messages_are_handled_once_or_refused(kind: type[Quick]) -
         assert [text for text in handled if text not in texts] == ["first", "second"]
         assert built <= 1
 
-    verdict = explore(scenario, schedules=200)
+    verdict = explore(scenario, scaled(40), seed=SEED)
     assert verdict.ok, verdict
 
 

@@ -6,6 +6,7 @@ import asyncio
 from typing import Any, cast
 
 import pytest
+from effort import SEED, scaled
 from typing_extensions import TypeVar
 from worlds import World, in_one_of_each
 
@@ -178,7 +179,8 @@ def test_every_send_beside_a_shutdown_has_a_response(kind: type[AsyncOrchestrato
         assert sorted(ended) == [item for item, code in zip("abcd", codes, strict=True) if not code]
         assert worker.log.count("shut down") == 1
 
-    verdict = explore(body, 150, max_delay=30)  # reaches the deadline, but not also the grace
+    # The delay reaches the deadline, but not also the grace period.
+    verdict = explore(body, scaled(30), seed=SEED, max_delay=30)
     assert verdict.ok, str(verdict)
 
 
@@ -215,7 +217,7 @@ def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -
         over = {line[0] for line in worker.log if line.endswith(("ends", "is cancelled"))}
         assert begun == over
 
-    verdict = explore(body, 150, max_delay=100)
+    verdict = explore(body, scaled(30), seed=SEED, max_delay=100)
     assert verdict.ok, str(verdict)
 
 

@@ -15,6 +15,8 @@ from typing import TypeAlias, cast
 
 import pytest
 
+pytestmark = pytest.mark.campaign
+
 HERE = Path(__file__).parent
 ENGINE = "effactor_interpreters.fibers."
 
@@ -307,13 +309,11 @@ def noticed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     return {mutant: (law, done.stderr) for mutant, law in zip([None, *mutants], laws, strict=True)}
 
 
-@pytest.mark.process
 def test_the_laws_hold_without_a_mutation(noticed: Noticed) -> None:
     broken_law, _ = noticed[None]
     assert broken_law is None
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("mutant", MUTANTS, ids=str)
 def test_a_law_breaks_if(mutant: Mutant, noticed: Noticed) -> None:
     law, errors = noticed[mutant]

@@ -46,7 +46,7 @@ def swap_that_loses_the_result(self: AnyProgram) -> AnyProgram:
     return self.bind(lambda _: fail(None))
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("method", "broken", "law"),
     [

@@ -12,7 +12,7 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from simulation.runtime import cluster, redis, remote, stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
@@ -118,7 +118,7 @@ each = pytest.mark.parametrize(
 @each
 def test_every_invariant_holds_in(scenario: Scenario) -> None:
     wanted = MET.get(scenario.__name__, ())
-    report = campaign(scenario, MORE.get(scenario, SCHEDULES), until=wanted)
+    report = campaign(scenario, MORE.get(scenario, SCHEDULES), first=SEED, until=wanted)
     assert report.failure is None, report.explain()
     never = [name for name in wanted if not report.seen[name]]
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
