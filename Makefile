@@ -64,8 +64,8 @@ lint: venv ## check style, formatting and the import rules
 	$(INSTALL) -e . --group lint
 	ruff check
 	ruff format --check
-	lint-imports
-	lint-imports .ci/inner-layers.toml --no-cache
+	lint-imports --no-logo
+	lint-imports --no-logo .ci/inner-layers.toml --no-cache
 
 format: venv ## rewrite the code in house style
 	$(INSTALL) -e . --group lint
@@ -76,10 +76,12 @@ format: venv ## rewrite the code in house style
 mypy: setup ## check types with mypy
 	mypy
 
+# It lists each module, which would hide the errors of the checks that run beside it.
+verify = report=$$(pyright --ignoreexternal --verifytypes $(1)) || { echo "$$report"; exit 1; }
 pyright: setup ## check types with pyright, and that all public names have types
 	pyright
-	pyright --ignoreexternal --verifytypes effactor
-	pyright --ignoreexternal --verifytypes effactor_interpreters
+	@$(call verify,effactor)
+	@$(call verify,effactor_interpreters)
 
 # Sphinx reports a warning only when it reads the page, so a check must read all pages again.
 FRESH := --fresh-env

@@ -220,7 +220,7 @@ def _is_permanent(error: BaseException) -> bool:
 
     if isinstance(error, exceptions.FallbackExceptionGroup):
         return all(map(_is_permanent, error.exceptions))
-    permanent = (
+    permanent: tuple[type[Exception], ...] = (
         exceptions.UsageLimitExceeded,
         exceptions.UserError,
         *_recent_exceptions("ModelQuotaExceededError", "ModelRequestRejectedError"),

@@ -36,7 +36,7 @@ LIVE, SIMULATED = ONE_OF_EACH
 @pytest.fixture(
     params=[
         pytest.param((LIVE, _over_server), marks=pytest.mark.process),
-        (LIVE, _over_model),
+        pytest.param((LIVE, _over_model), marks=pytest.mark.campaign),
         (SIMULATED, _over_model),
     ],
     ids=["live-redis", "live-model", "simulated-model"],

@@ -24,9 +24,13 @@ async def _call(function: Callable[[], object]) -> object:
 
 async def until(is_true: Callable[[], object]) -> None:
     """Wait for a condition, `def` or `async def`. The loop's clock may be real or virtual."""
-    async with asyncio.timeout(TIMEOUT):
-        while not await _call(is_true):  # noqa: ASYNC110 - there is no event for it
-            await asyncio.sleep(_INTERVAL)
+    # Not `asyncio.timeout`: a handler that has used it is no longer checked for deadlocks.
+    clock = asyncio.get_running_loop().time
+    deadline = clock() + TIMEOUT
+    while not await _call(is_true):
+        if clock() > deadline:
+            raise TimeoutError(f"waited for {TIMEOUT:g} s until {is_true}")
+        await asyncio.sleep(_INTERVAL)
 
 
 async def eventually(read: Callable[[], object], expected: object = True) -> None:  # noqa: FBT002

@@ -38,6 +38,7 @@ def count(transfers: int) -> tuple[Counter[str], int, int]:
     return found, malformed, late
 
 
+@pytest.mark.search
 async def test_the_bank_finds_the_same_alerts_as_a_simple_loop(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

@@ -10,6 +10,9 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from effactor.interpreters import Verdict, explore
 from wallet import Base, Wallet, app
+import pytest
+
+pytestmark = pytest.mark.search
 
 
 async def reset() -> None:

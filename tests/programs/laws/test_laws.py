@@ -75,6 +75,7 @@ INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
 }
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("interpreter", "law"),
     [

@@ -124,6 +124,7 @@ def test_every_invariant_holds_in(scenario: Scenario) -> None:
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
 
 
+@pytest.mark.search
 @each
 def test_a_token_replays(scenario: Scenario) -> None:
     seen: Counter[str] = Counter()
