@@ -54,6 +54,9 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 	.ci/other-python $(VERSION) .venv-$(VERSION)
 	$(MAKE) test-core VENV=.venv-$(VERSION)
 
+test-floors: venv servers ## test each extra with the oldest releases that pyproject.toml allows
+	.ci/test-floors $(PYTEST_ARGS)
+
 test-dist: venv ## build the wheel and the sdist, and try each in an empty environment
 	python .ci/distributions.py
 
@@ -61,21 +64,24 @@ lint: venv ## check style, formatting and the import rules
 	$(INSTALL) -e . --group lint
 	ruff check
 	ruff format --check
-	lint-imports
-	lint-imports .ci/inner-layers.toml --no-cache
+	lint-imports --no-logo
+	lint-imports --no-logo .ci/inner-layers.toml --no-cache
 
 format: venv ## rewrite the code in house style
 	$(INSTALL) -e . --group lint
-	ruff check --fix
+	ruff check --fix-only
 	ruff format
+	ruff check
 
 mypy: setup ## check types with mypy
 	mypy
 
+# It lists each module, which would hide the errors of the checks that run beside it.
+verify = report=$$(pyright --ignoreexternal --verifytypes $(1)) || { echo "$$report"; exit 1; }
 pyright: setup ## check types with pyright, and that all public names have types
 	pyright
-	pyright --ignoreexternal --verifytypes effactor
-	pyright --ignoreexternal --verifytypes effactor_interpreters
+	@$(call verify,effactor)
+	@$(call verify,effactor_interpreters)
 
 # Sphinx reports a warning only when it reads the page, so a check must read all pages again.
 FRESH := --fresh-env
@@ -123,10 +129,11 @@ campaign-docs: setup servers bench-resolves ## the examples, all pages in a brow
 	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 \
 		$(addprefix demo-,agents streams tickets redis kafka postgres database temporal)
 
-campaign-versions: venv servers ## Python 3.12 to 3.14, and the lowest versions of the dependencies
+campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the dependencies
 	$(MAKE) test-python VERSION=3.12
 	$(MAKE) test-python VERSION=3.13
 	$(MAKE) test-python VERSION=3.14
+	$(MAKE) test-floors
 
 # -- Demos
 

@@ -398,7 +398,7 @@ def test_the_report_names_faults_and_early_timers() -> None:
     assert "explore with a smaller max_delay" in failure.explain()
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_without_a_budget_any_number_of_messages_is_lost() -> None:
     runs = [simulate(replicas, seed=seed, faults=Faults(None, drop=True)) for seed in range(100)]
     assert max(len(run.faults) for run in runs) > 2

@@ -86,7 +86,7 @@ def test_a_stored_token_that_says_that_its_run_failed_is_read() -> None:
     assert decode(stored, "shop") == Recording("shop", 7, Conditions("causal", order="asyncio"))
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_token_grows_with_its_deviations_and_not_with_the_run() -> None:
     lengths: list[int] = []
     for number in (5, 50):

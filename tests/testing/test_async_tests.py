@@ -88,7 +88,7 @@ def test_counts(sim, counter):
     result.stdout.fnmatch_lines(["*add_one#2 began before add_one#1 received the reply*"])
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("mode", [STRICT, AUTO], ids=["strict", "auto"])
 def test_the_mark_of_a_module_explores_all_its_async_tests(
     session: Session, pytester: pytest.Pytester, mode: tuple[str, str]
@@ -158,7 +158,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     result.stdout.fnmatch_lines(["E *EscapedEffect: os.system at test_it.py:*"])
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_fixture_that_runs_a_loop_gets_the_simulated_one(session: Session) -> None:
     body = f"""{BANK}
 async def pay_twice():
@@ -212,7 +212,7 @@ async def test_uses(): await asyncio.gather(use(), use())
     session(body, FEW).assert_outcomes(passed=2)
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 def test_the_summary_of_many_tests_is_short_also_with_several_processes(session: Session) -> None:
     body = """
 import asyncio
@@ -232,7 +232,7 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
     )
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("options", "failed"),
     [
@@ -265,7 +265,7 @@ def failures(result: pytest.RunResult) -> set[str]:
     return set(re.findall(r"^FAILED \S*::test_(\w+)", result.stdout.str(), re.MULTILINE))
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_error_of_a_subtest_or_a_cleanup_is_reported_once(session: Session) -> None:
     body = f"""{BANK}
 import logging, unittest
@@ -292,7 +292,7 @@ class TestCase(unittest.IsolatedAsyncioTestCase):
     assert len(re.findall(r"\nE +AssertionError: 90 != 80", result.stdout.str())) == 3
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_tests_of_anyio_run_on_the_loop_of_the_simulation(session: Session) -> None:
     body = """
 import anyio
@@ -313,7 +313,7 @@ async def test_sleeps(group):
     result.assert_outcomes(passed=1, deselected=1)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("backend", ['"trio"', '("trio", {})'])
 def test_a_test_for_trio_runs_on_it_and_the_summary_says_so(session: Session, backend: str) -> None:
     body = f"""

@@ -87,7 +87,7 @@ def test_how_many():
     session(body, "--effactor-strategy=portfolio").assert_outcomes(passed=3)
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_default_number_is_as_stated(session: Session) -> None:
     body = """
 runs = []

@@ -95,6 +95,7 @@ async def service():
 """
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("plugin", [WITH_ASYNCIO, WITH_ANYIO], ids=["pytest-asyncio", "anyio"])
 def test_a_shared_async_fixture_fails_only_the_explored_tests_that_use_its_loop(
     session: Session, pytester: pytest.Pytester, plugin: str
@@ -170,6 +171,7 @@ def test_each_kind_of_limit_ends_a_search_that_passes(
     result.stdout.fnmatch_lines(["*test_many: the limit of pytest-timeout ended the search after*"])
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("method", ["signal", "thread"])
 def test_a_limit_within_a_run_blames_no_schedule_and_loses_no_failure(
     session: Session, pytester: pytest.Pytester, method: str
