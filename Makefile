@@ -9,9 +9,10 @@ PYTEST_ARGS ?=
 UV_VERSION := 0.13.15
 UV := .venv/bin/uv
 INSTALL := $(UV) pip install --quiet --python $(VENV) -c constraints.txt -b constraints.txt
-# A file's tests stay together: the blocks of a page build on each other.
-PYTEST := pytest --numprocesses auto --dist loadfile
-# The kinds of tests are in tests/support/kinds.py.
+# tests/support/kinds.py has the kinds of tests, and the groups that stay in one process.
+PYTEST := pytest --numprocesses auto --dist loadgroup
+# Tests of servers often wait, so more processes than cores keep the cores busy.
+WAITING := --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 UNMARKED := -m "not search and not process and not campaign"
 
 # Tools and tests find each other, and the command `effactor`, in the environment.
@@ -29,16 +30,14 @@ help: ## list the targets
 # -- Checks and tests
 
 check: lint setup ## all static checks: style, import rules, types, and the build of the docs
-	$(MAKE) --jobs mypy pyright docs
+	$(MAKE) --jobs mypy pyright verifytypes docs
 
 test: venv ## the tests that need no server and no long search, and the README's examples
 	$(INSTALL) -e . --group test
 	$(PYTEST) tests README.md docs/examples $(UNMARKED) $(PYTEST_ARGS)
 
-# Many of these tests wait for a server, so one more process than cores keeps the cores busy.
 test-marked: setup servers ## the other tests of the gate: searches, servers, processes and the guides
-	$(PYTEST) -n $$(($$(getconf _NPROCESSORS_ONLN) + 1)) tests docs \
-		-m "(search or process) and not campaign" $(PYTEST_ARGS)
+	$(PYTEST) $(WAITING) tests docs -m "(search or process) and not campaign" $(PYTEST_ARGS)
 
 CORE := tests/fibers tests/live tests/simulation tests/testing tests/hosts/test_suite.py \
 	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \
@@ -76,10 +75,12 @@ format: venv ## rewrite the code in house style
 mypy: setup ## check types with mypy
 	mypy
 
+pyright: setup ## check types with pyright
+	pyright
+
 # It lists each module, which would hide the errors of the checks that run beside it.
 verify = report=$$(pyright --ignoreexternal --verifytypes $(1)) || { echo "$$report"; exit 1; }
-pyright: setup ## check types with pyright, and that all public names have types
-	pyright
+verifytypes: setup ## check with pyright that all public names have types
 	@$(call verify,effactor)
 	@$(call verify,effactor_interpreters)
 

@@ -451,7 +451,7 @@ def two_guests(sim: Simulation) -> None:
     assert got[:2] == ["welcome ann", "welcome bob"]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_every_order_is_explored() -> None:
     verdict = explore(two_guests, schedules=2000, strategy="exhaustive")
     assert verdict.ok, verdict

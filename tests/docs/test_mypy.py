@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.process
+pytestmark = pytest.mark.campaign
 
 DOCS = Path(__file__).parents[2] / "docs"
 

@@ -11,6 +11,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, cast
 
+import hanging
 import pytest
 from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.durable_exec.conformance import DurableEngineSuite, EngineRun
@@ -31,6 +32,12 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.process
 
 HAS_SUCCEEDED = """body LIKE '{"$ok%'"""
+
+
+@pytest.fixture(autouse=True)
+def _slow_imports(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The suite imports MCP in a thread, which takes long on a busy machine."""
+    monkeypatch.setattr(hanging, "SILENCE_TIMEOUT", 70.0)
 
 
 class OfTheSuite(PydanticAgent[str, str]):

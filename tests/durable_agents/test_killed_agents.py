@@ -14,7 +14,7 @@ from agent_worker import AgentSettings
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.process
+pytestmark = pytest.mark.campaign
 
 CALLS = list(range(1, 12))
 

@@ -75,7 +75,7 @@ def test_of_many_actors_halves_are_drawn_equally_for_equal_seeds() -> None:
     assert 3.5 < sum(sizes) / len(sizes) < 4.5
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_cut_between_groups_replays_and_heals() -> None:
     for number, named in ((3, True), (8, True), (8, ["/n0", "/n3"])):
         scenario = partial(gossiping, number)

@@ -8,7 +8,6 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import scaled
 from flows import hangs, same
 from workers import Job, log, run
 from worlds import in_one_of_each
@@ -35,7 +34,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.search
 
-DEEP = scaled(2_500)  # Python's recursion ends at 1,000
+DEEP = 6_000
 AnyFlow = Flow[Any, Any]
 
 

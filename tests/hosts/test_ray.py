@@ -123,6 +123,7 @@ def test_a_bad_option_is_named_at_once(name: str, value: Any) -> None:
         RayHosts(1, **{name: value})
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_resources_that_the_cluster_lacks_are_named_and_not_waited_for() -> None:
     hosts = RayHosts(1, num_gpus=1, start_timeout=0.5)
@@ -133,6 +134,7 @@ async def test_resources_that_the_cluster_lacks_are_named_and_not_waited_for() -
     await until(lambda: {actor["State"] for actor in actors().values()} == {"DEAD"})
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_a_host_that_ray_cannot_place_fails_the_spawn_with_rays_reason() -> None:
     strategies = import_module("ray.util.scheduling_strategies")
@@ -179,6 +181,7 @@ async def test_a_host_that_is_lost_before_it_has_started_is_replaced() -> None:
         assert await (await spawned).ask("where")
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_a_handler_that_exits_ends_its_host() -> None:
     async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
@@ -261,6 +264,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 @pytest.mark.parametrize("end", ["kill -9", "ray.shutdown"])
 async def test_hosts_need_ray_init_and_end_with_the_home_or_its_connection(end: str) -> None:

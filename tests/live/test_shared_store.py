@@ -92,6 +92,7 @@ def ids_of(name: str, count: int) -> list[str]:
     return [id_ for number in range(count) for id_ in (str(number), f"{name}{number}")]
 
 
+@pytest.mark.campaign
 def test_each_id_counts_once_also_if_its_process_is_killed(workers: Workers) -> None:
     ids = [ids_of(name, 40) for name in "abc"]
     first = workers.start(*ids)

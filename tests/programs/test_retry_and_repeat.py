@@ -415,8 +415,8 @@ def test_thousands_of_rounds_leave_nothing_behind() -> None:
         tracemalloc.stop()
         return most
 
-    # A frame or a node left behind each round would take more than 25 bytes.
-    assert peak(5000) < peak(1000) + 4000 * 25
+    # A frame or a node left behind each round would be megabytes.
+    assert peak(20_000) < peak(1000) + 500_000
 
 
 def test_a_dry_run_shows_the_attempts_and_the_delays() -> None:

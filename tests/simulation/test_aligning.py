@@ -86,7 +86,7 @@ def token_of(scenario: Any, **conditions: Any) -> str:
     return failure.token
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize("edit", EDITS)
 @pytest.mark.parametrize("kind", ["", "drop", "duplicate", "restart"])
 def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
@@ -169,7 +169,7 @@ def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
     assert run.misaligned == 1
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_right_one_of_many_places_is_found() -> None:
     """Only the last of several rounds is checked, and there are more or fewer than before."""
 

@@ -252,7 +252,7 @@ def test_a_start_is_drawn_as_a_start() -> None:
     assert "None" not in failure.trace.to_text()
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_endless_recursion_is_called_that() -> None:
     def walk(n: int) -> int:
         return step(n)
@@ -263,7 +263,7 @@ def test_endless_recursion_is_called_that() -> None:
     def scenario(sim: Simulation) -> None:
         walk(0)
 
-    text = failure_of(scenario, audit=0).explain()
+    text = failure_of(scenario).explain()
     assert "infinite recursion: " in text
     assert "call each other" in text
 

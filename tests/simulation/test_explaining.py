@@ -287,7 +287,7 @@ def rows(failure: Failure) -> list[str]:
     return [" ".join(line.replace("|", " ").split()) for line in lines[begin + 1 : end + 1]]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_heartbeats_do_not_hide_the_race() -> None:
     class Monitor(Actor[Get]):
         def __init__(self, counter: ActorRef[Get | Put]) -> None:

@@ -395,7 +395,7 @@ def test_hostile_text_is_text() -> None:
     assert "://" not in source
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_long_beginning_that_both_runs_share_is_folded(tmp_path: Path) -> None:
     def scenario(sim: Simulation) -> None:
         shop = sim.spawn(Shop, "shop")

@@ -59,6 +59,7 @@ async def reader_between_two_steps_of_a_writer(before: int, after: int) -> None:
     assert "".join(log) != "r" * before + "w" * after + "r"
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("seed", range(3))
 def test_the_portfolio_lets_a_task_get_ahead_and_then_holds_it_back(seed: int) -> None:
     # `pos` finds this in one of some thousand runs.

@@ -43,7 +43,7 @@ def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -
     assert share(results) >= 0.9  # of so few; 0.7 without reordering and without a search
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_changes_that_mean_nothing_are_undone() -> None:
     # All philosophers have their first fork: in which order they took it does not matter, and
     # what happened between can as well come when it does by default.

@@ -163,8 +163,8 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 # ------------------------------------------------------------ partial-order reduction
 
 
-@pytest.mark.search
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 5), ("tasks", 3), ("sharing", 6)])
+@pytest.mark.campaign
+@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
     comparison = Comparison(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 
     from effactor import ActorSystem
     from effactor.interpreters import Simulation
+
+# These tests take minutes of virtual time, in which each look is a step.
+at_last = partial(until, seconds=10_000, interval=0.1)
 
 
 class Transfer(Record):
@@ -46,7 +50,7 @@ def test_an_event_whose_handler_failed_comes_again(world: World) -> None:
         async with app:
             for value in (1, 2, 3):
                 await flaky.cast(value)
-            await until(lambda: 3 in got)
+            await at_last(lambda: 3 in got)
         return got
 
     assert world.run(body) == [1, 2, 2, 2, 3]
@@ -66,7 +70,7 @@ def test_an_event_that_fails_each_time_is_a_dead_letter(world: World) -> None:
         async with app:
             for value in (1, 2, 3):
                 await flaky.cast(value)
-            await until(lambda: 3 in got)
+            await at_last(lambda: 3 in got)
             return got, [
                 dead_letter.message for dead_letter in app.connected().actor_system.dead_letters
             ]
@@ -169,7 +173,7 @@ def test_apps_with_equal_agents_get_all_events_each(world: World) -> None:
         async with service("billing") as billing, service("audit"):
             for order in range(3):
                 await billing.topic("orders").send(value=order)
-            await until(lambda: len(got) == 6)
+            await at_last(lambda: len(got) == 6)
         return sorted(got)
 
     assert world.run(body) == [(name, order) for name in ("audit", "billing") for order in range(3)]
@@ -195,10 +199,10 @@ def test_what_a_stopped_worker_has_not_handled_goes_to_another(world: World) -> 
         await first.start()
         for value in (1, 2, 3):
             await first.agents["books"].cast(value)
-        await until(lambda: got)
+        await at_last(lambda: got)
         async with second:
             await first.stop(timeout=0.1)
-            await until(lambda: len(got) == 3)
+            await at_last(lambda: len(got) == 3)
         return got
 
     assert world.run(body) == [("first", 1), ("second", 2), ("second", 3)]
@@ -230,12 +234,12 @@ def test_a_slow_event_goes_to_another_worker_and_fast_ones_do_not(world: World) 
         first = worker("first")
         await first.start()
         await first.agents["books"].cast(0)
-        await until(lambda: got)
+        await at_last(lambda: got)
         async with worker("second"):
-            await until(lambda: len(got) == 2)
+            await at_last(lambda: len(got) == 2)
             for _time in range(50):
                 await first.agents["books"].cast(1)
-            await until(lambda: len(got) >= 52)
+            await at_last(lambda: len(got) >= 52)
             await asyncio.sleep(100)
             await first.stop()
         return got
@@ -375,7 +379,7 @@ def test_no_topic_of_several_waits_for_the_others(world: World) -> None:
             for _time in range(250):
                 await both.send(value=0)
                 await second.send(value=1)
-            await until(lambda: len(got) == 500)
+            await at_last(lambda: len(got) == 500)
         return got
 
     assert 1 in world.run(body)[:250]
@@ -402,10 +406,10 @@ def test_an_agent_that_returns_has_handled_its_event(
         async with worker("first") as app:
             for value in (1, 2, -3):
                 await app.agents["books"].cast(value)
-            await until(lambda: got)
+            await at_last(lambda: got)
             await asyncio.sleep(0.1)
             async with worker("second"):
-                await until(lambda: len(got) == 2)
+                await at_last(lambda: len(got) == 2)
                 await asyncio.sleep(0.1)
                 return got, list(broker.unacknowledged())
 
@@ -522,7 +526,7 @@ def test_sinks_get_what_is_yielded_one_after_another(world: World) -> None:
         async with app:
             await source.cast(1)
             await source.cast(2)
-            await until(lambda: len(got) == 8)
+            await at_last(lambda: len(got) == 8)
         return got
 
     got = world.run(body)
@@ -553,7 +557,7 @@ def test_a_reply_can_go_to_another_agent(world: World) -> None:
         async with app:
             await double.send(value=4, reply_to=hears)
             assert await double.ask(5, reply_to=hears, correlation_id="x") == 10
-            await until(lambda: len(got) == 2)
+            await at_last(lambda: len(got) == 2)
         return got
 
     assert world.run(body) == [8, 10]
@@ -627,7 +631,7 @@ def test_an_agent_with_concurrency_sends_no_events_on(world: World) -> None:
         reported: list[dict[str, Any]] = []
         asyncio.get_running_loop().set_exception_handler(lambda _, it: reported.append(it))
         async with app:
-            await until(lambda: len(reported) == 2)
+            await at_last(lambda: len(reported) == 2)
             return str(app.connected().ended)
 
     assert "group_by: many-groups handles 2 events at once" in world.run(body)
@@ -667,7 +671,7 @@ def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:
                 await first.agents["books"].cast(transfer, key=account)
         await asyncio.sleep(0)
         await second.stop(timeout=1)
-        await until(lambda: sum(map(len, got.values())) == 8)
+        await at_last(lambda: sum(map(len, got.values())) == 8)
         await first.stop()
         assert got == {"a": [0, 1, 2, 3], "b": [0, 1, 2, 3]}
 

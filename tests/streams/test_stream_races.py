@@ -68,7 +68,7 @@ async def a_group_is_left_in_the_midst_of_lists(sim: Simulation) -> None:
     assert handled == set(range(6))
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     "scenario", [two_offer_to_a_small_channel, a_group_is_left_in_the_midst_of_lists]
 )

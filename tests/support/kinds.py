@@ -59,7 +59,7 @@ def _tests_the_broker_on_redis(item: pytest.Item) -> bool:
         return item.path.name != "test_mailboxes.py"
     if item.path.parent.name not in {"brokers", "stream_agents", "middleware"}:
         return False
-    _, _, parameters = item.name.removesuffix("]").partition("[")
+    _, _, parameters = item.name.lower().removesuffix("]").partition("[")
     is_case_of_redis = not {"redis", "model"}.isdisjoint(parameters.split("-"))
     return is_case_of_redis or item.path.name.startswith("test_redis")
 
@@ -84,13 +84,30 @@ def _part_of(item: pytest.Item) -> str | None:
     return "simulation"
 
 
-@pytest.hookimpl(tryfirst=True)  # before -m selects
+def _group_of(item: pytest.Item) -> str:
+    """Name the tests that run in one process of xdist.
+
+    The blocks of a page build on each other, and the tests of a file share fixtures. Kafka and
+    Temporal take long to start and use the processor while they wait, so each starts only once.
+    """
+    if isinstance(item, pytest.Function) and _has_mark(item, "process"):
+        needs = " ".join([item.nodeid.lower(), *item.fixturenames])
+        for server in ("kafka", "temporal"):
+            if server in needs:
+                return server
+    return item.nodeid.partition("::")[0]
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects, and before xdist reads the groups
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    is_distributed = config.getoption("loadgroup", default=False)
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
         if _tests_the_broker_on_redis(item):
             item.add_marker(pytest.mark.campaign)
+        if is_distributed:
+            item.add_marker(pytest.mark.xdist_group(_group_of(item)))
     part = config.getoption("part")
     if part is not None:
         config.option.markexpr = ""  # the default leaves the campaign out

@@ -22,15 +22,17 @@ async def _call(function: Callable[[], object]) -> object:
     return await result if isawaitable(result) else result
 
 
-async def until(is_true: Callable[[], object]) -> None:
+async def until(
+    is_true: Callable[[], object], *, seconds: float = TIMEOUT, interval: float = _INTERVAL
+) -> None:
     """Wait for a condition, `def` or `async def`. The loop's clock may be real or virtual."""
     # Not `asyncio.timeout`: a handler that has used it is no longer checked for deadlocks.
     clock = asyncio.get_running_loop().time
-    deadline = clock() + TIMEOUT
+    deadline = clock() + seconds
     while not await _call(is_true):
         if clock() > deadline:
-            raise TimeoutError(f"waited for {TIMEOUT:g} s until {is_true}")
-        await asyncio.sleep(_INTERVAL)
+            raise TimeoutError(f"waited for {seconds:g} s until {is_true}")
+        await asyncio.sleep(interval)
 
 
 async def eventually(read: Callable[[], object], expected: object = True) -> None:  # noqa: FBT002

@@ -132,6 +132,7 @@ def attempts() -> Do[None]:
     yield from free_call(attempt)
 
 
+@pytest.mark.campaign
 def test_a_fault_that_needs_two_crashes_is_found_only_with_two() -> None:
     def sweep(**options: Any) -> Verdict:
         return crash_sweep(

@@ -131,7 +131,7 @@ def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
     assert runs == [1, 1]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_the_database_brings_a_failure_back_at_once() -> None:
     kept = InMemoryExampleDatabase()
     runs: list[bool] = []
@@ -153,7 +153,7 @@ def test_the_database_brings_a_failure_back_at_once() -> None:
     assert not runs[0]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_failure_is_reproduced_from_its_blob() -> None:
     _, said = notes_of(settings(UNTIL_FOUND, print_blob=True)(seed(1)(a_test())))
     (call,) = [line for line in said.splitlines() if "@reproduce_failure" in line]
@@ -213,7 +213,7 @@ def test_assume_inside_a_scenario_discards_the_example() -> None:
     assert set(ran) == {2, 3}
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_a_run_longer_than_hypothesis_can_draw_ends_in_the_default_order() -> None:
     @settings(QUICK, max_examples=3)
     @given(world=worlds(schedules=1, strategy="random", max_steps=100_000))
@@ -273,7 +273,7 @@ def test_wrong_arguments_are_refused_at_once(arguments: dict[str, Any], said: st
         World().run(3)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_faults_are_drawn_and_shrunk_with_the_data() -> None:
     @settings(QUICK, max_examples=300)
     @seed(1)

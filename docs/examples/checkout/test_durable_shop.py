@@ -18,7 +18,7 @@ from shop_actors import Look, Total
 DEMO = Path(__file__).with_name("demo.py")
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 @pytest.mark.parametrize(("order", "sold"), [(ADA, 1), (EVE, 0)], ids=["sold", "declined"])
 def test_no_crash_loses_goods_or_money(order: Order, sold: int) -> None:
     async def check(system: ActorSystem) -> None:
@@ -41,7 +41,7 @@ def test_only_a_charge_without_a_key_is_doubled() -> None:
 
 
 # `make demo` does this with all 500 orders.
-@pytest.mark.process
+@pytest.mark.campaign
 def test_the_demo_tells_its_story(tmp_path: Path) -> None:
     command = [sys.executable, str(DEMO), str(tmp_path), "200"]
     demo = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603

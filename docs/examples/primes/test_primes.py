@@ -10,12 +10,12 @@ import pytest
 SCRIPT = Path(__file__).with_name("primes.py")
 
 
-@pytest.mark.process
+@pytest.mark.campaign
 @pytest.mark.parametrize(
     "engine",
     [
         pytest.param([], id="process"),
-        pytest.param(["--ray"], id="ray", marks=[pytest.mark.campaign, pytest.mark.ray]),
+        pytest.param(["--ray"], id="ray", marks=pytest.mark.ray),
     ],
 )
 def test_it_counts_the_primes_and_shows_its_progress(engine: list[str]) -> None:
