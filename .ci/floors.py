@@ -1,6 +1,7 @@
 """Check that these extras are installed at their floors: `floors.py dependencies,cli,ui`.
 
-The name `dependencies` stands for what effactor needs without an extra.
+The name `dependencies` stands for what effactor needs without an extra. Further arguments are
+other requirements, such as `pytest>=8`.
 
 Another package may lift a floor unnoticed, and the tests would then say nothing about that floor.
 """
@@ -14,7 +15,7 @@ from packaging.requirements import Requirement
 from packaging.version import Version
 
 
-def main(extras: list[str]) -> None:
+def main(extras: list[str], others: list[str]) -> None:
     """Exit with a line for each package that is not at its floor."""
     text = (Path(__file__).parents[1] / "pyproject.toml").read_text(encoding="utf-8")
     project = tomllib.loads(text)["project"]
@@ -22,7 +23,7 @@ def main(extras: list[str]) -> None:
     lines = {line for extra in extras for line in lines_of[extra]}
 
     lifted: list[str] = []
-    for line in sorted(lines):
+    for line in sorted({*lines, *others}):
         requirement = Requirement(line)
         [floor] = requirement.specifier
         installed = version(requirement.name)
@@ -33,4 +34,4 @@ def main(extras: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1].split(","))
+    main(sys.argv[1].split(","), sys.argv[2:])

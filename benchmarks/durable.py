@@ -132,7 +132,7 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
         with ExitStack() as exits:
             forms: dict[str, Callable[[int], Awaitable[int]]] = {}
             if find_spec("dbos") is None:
-                way_out = "`pip install --group bench` brings it"
+                way_out = "`make bench` brings it"
                 print(f"dbos is not installed: its rows are left out; {way_out}", file=sys.stderr)
             else:
                 launched = import_module("benchmarks.with_dbos").launched

@@ -31,7 +31,7 @@ class Note:
 
 async def rows(effort: Effort) -> list[Row]:
     if find_spec("autogen_core") is None:
-        hint = "`pip install --group bench` brings it"
+        hint = "`make bench` brings it"
         print(f"autogen-core is not installed: its rows are left out; {hint}", file=sys.stderr)
         return []
     made: list[Row] = []

@@ -171,7 +171,7 @@ async def _costs_of(side: str, server: Server) -> list[float]:
 def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
     forms = ["def", "async def"]
     if find_spec("dbos") is None:
-        way_out = "`pip install --group bench` brings it"
+        way_out = "`make bench` brings it"
         print(f"dbos is not installed: its rows are left out; {way_out}", file=sys.stderr)
         forms = []
     sides = [OURS, *forms]

@@ -53,8 +53,7 @@ async def rows(effort: Effort) -> list[Row]:
     for name in NAMES:
         if find_spec(name) is None:
             print(
-                f"{name} is not installed: its rows are left out; "
-                "`pip install --group bench` brings it",
+                f"{name} is not installed: its rows are left out; `make bench` brings it",
                 file=sys.stderr,
             )
             continue

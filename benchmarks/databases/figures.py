@@ -36,7 +36,7 @@ def measure(
     """Yield each row when it is known."""
     has_frontrun = find_spec("frontrun") is not None
     if "frontrun" in parts and not has_frontrun:
-        way_out = "`pip install --group bench` brings it"
+        way_out = "`make bench` brings it"
         print(f"frontrun is not installed: its rows are left out; {way_out}", file=sys.stderr)
     # Else each collection spends longer on the imported modules than on the runs.
     gc.collect()

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sys
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, assert_type
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from endpoints import END, event, served
 from typing_extensions import override
 
+import effactor.agents
 from effactor import ActorSystem, Do, HandlerFailed, program
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent
 from effactor.errors import ModelFailed
@@ -23,7 +26,6 @@ from effactor.moa import moa_layer, moa_tree
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable
-    from pathlib import Path
 
     from endpoints import Endpoint
     from pydantic_ai import Agent
@@ -206,7 +208,7 @@ def test_the_simulator_finds_a_race_between_tools_and_repeats_each_run() -> None
         assert total == [2]
 
     correct = partial(scenario, is_locked=True)
-    verdict = explore(correct, schedules=scaled(10))
+    verdict = explore(correct, scaled(10), seed=SEED)
     assert verdict, str(verdict)
     assert len({simulate(correct, seed=1).digest for _ in range(3)}) == 1
     failure = explore(partial(scenario, is_locked=False), schedules=10).failure
@@ -260,6 +262,16 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
             await durable.run(greet(), id="r")
     assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
     assert raised.match("pip install 'pydantic-ai-slim")
+
+
+def test_each_method_that_a_durable_agent_overrides_is_checked() -> None:
+    from effactor.agents._pydantic_names import DURABLE_NAMES
+
+    source = Path(effactor.agents.__file__).with_name("_pydantic_durability.py").read_text("utf-8")
+    overridden = set(re.findall(r"@override\s+(?:async )?def (\w+)", source))
+    checked = {name.partition(".")[2] for name in DURABLE_NAMES}
+    assert overridden
+    assert overridden - checked == set()
 
 
 # ---------------------------------------------------------------- over HTTP

@@ -190,14 +190,13 @@ def test_the_page_of_each_kind_of_failure_can_be_read(
     assert complaints == []
 
 
-@pytest.mark.campaign
 @pytest.mark.parametrize(
     ("kind", "width", "dark"),
     [
         ("asyncio", 1280, False),
-        ("crash", 1280, True),
-        ("locks", 375, False),
-        ("hostile", 375, True),
+        pytest.param("crash", 1280, True, marks=pytest.mark.campaign),
+        pytest.param("locks", 375, False, marks=pytest.mark.campaign),
+        pytest.param("hostile", 375, True, marks=pytest.mark.campaign),
     ],
 )
 def test_axe_accepts_the_page_of_a_failure(

@@ -1,13 +1,9 @@
-"""Durable programs in real processes, which are killed, paused, forked and out of space.
-
-With `EFFACTOR_SCHEDULES=10`, the first test has 60 SIGKILL, and 10 SIGTERM of either kind.
-"""
+"""Durable programs in real processes, which are killed, paused, forked and out of space."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-import random
 import signal
 import sqlite3
 import time
@@ -15,11 +11,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
 from pathlib import Path
+from random import Random
 from typing import Any, TypeVar
 
 import owners as lives
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from lives import outsider
 from owners import AT_ONCE, KILLED_ITSELF, Owners, order
 from waiting import block_until
@@ -84,6 +81,7 @@ def kill(owners: Owners, pid: int, how: signal.Signals = signal.SIGKILL) -> int 
 def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
     ends = [(signal.SIGKILL, False)] * scaled(6)
     ends += [(signal.SIGTERM, False), (signal.SIGTERM, True)] * scaled(1)
+    random = Random(SEED)
     random.shuffle(ends)
     assert owners.exit_code(owners.start(lives.finish_orders, ["first"])) == 0
     running = "SELECT id FROM runs WHERE state = 'running'"

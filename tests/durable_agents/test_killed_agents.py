@@ -14,25 +14,34 @@ from agent_worker import AgentSettings
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.campaign
+pytestmark = pytest.mark.process
 
 CALLS = list(range(1, 12))
 
 
-@pytest.mark.parametrize("engine", ["sqlite", "postgres", "temporal"])
+@pytest.mark.parametrize(
+    ("engine", "fatal"),
+    [
+        pytest.param("postgres", [4], id="postgres-once"),
+        pytest.param("temporal", [4], id="temporal-once"),
+        pytest.param("sqlite", CALLS, id="sqlite", marks=pytest.mark.campaign),
+        pytest.param("postgres", CALLS, id="postgres", marks=pytest.mark.campaign),
+        # Each loss takes seconds. Without progress, five would make the run stuck.
+        pytest.param("temporal", CALLS[1:7], id="temporal", marks=pytest.mark.campaign),
+    ],
+)
 def test_no_finished_call_is_repeated_and_each_has_one_key(
-    engine: str, request: pytest.FixtureRequest, tmp_path: Path
+    engine: str, fatal: list[int], request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
     log = tmp_path / "calls"
     file = str(tmp_path / "shop.db")
-    settings = AgentSettings(str(log), CALLS, file, {})
+    settings = AgentSettings(str(log), fatal, file, {})
     if engine == "postgres":
         url = request.getfixturevalue("postgres_server").new_schema()
         settings = settings._replace(where=url, options={"lease": 1})
     elif engine == "temporal":
-        # Each loss takes seconds. Without progress, five would make the run stuck.
         url = request.getfixturevalue("temporal_server").new_url()
-        settings = settings._replace(fatal=CALLS[1:7], where=url, options={"store": file})
+        settings = settings._replace(where=url, options={"store": file})
 
     command = [sys.executable, agent_worker.__file__, json.dumps(settings)]
     subprocess.run(command, check=True, timeout=250)

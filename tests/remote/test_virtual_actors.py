@@ -16,6 +16,7 @@ import pytest
 from redis_servers import Proxy, RedisServer, new_prefix
 from remote.test_losses import Network
 from typing_extensions import override
+from waiting import until
 
 from effactor import (
     Actor,
@@ -343,12 +344,6 @@ async def test_on_stopped_is_interrupted_when_the_lease_ends(world: World) -> No
     assert Noted.log == ["made", "a"]
 
 
-async def _until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(20):
-        while not condition():  # noqa: ASYNC110 - nothing tells of it
-            await asyncio.sleep(0.01)
-
-
 async def test_after_a_failover_only_one_instance_is_left(
     start_redis: Callable[..., RedisServer],
 ) -> None:
@@ -366,7 +361,7 @@ async def test_after_a_failover_only_one_instance_is_left(
             assert await there.ask(Cart, "ada", "b") == ["b"]
             first.target = new.port
             old.stop()
-            await _until(lambda: not here.is_active(Cart, "ada"))
+            await until(lambda: not here.is_active(Cart, "ada"))
             assert await here.ask(Cart, "ada", "c") == ["b", "c"]
 
 
@@ -380,7 +375,7 @@ async def test_the_version_of_a_persistent_actor_refuses_a_process_that_was_paus
         try:
             os.waitpid(paused.pid, os.WUNTRACED)  # noqa: ASYNC222 - in the handler of "late"
             inbox = f"return #redis.call('KEYS', '{where[1]}inbox:*')"
-            await _until(lambda: redis_server.do("EVAL", inbox, 0) == b":0")
+            await until(lambda: redis_server.do("EVAL", inbox, 0) == b":0")
             async with paused_cart.shop(*where, session_timeout=60) as system:
                 assert await system.ask(paused_cart.CART, "jam") == ["tea", "jam"]
                 paused.send_signal(signal.SIGCONT)

@@ -41,6 +41,14 @@ async def tables(network: FaultyNetwork) -> AsyncIterator[Tables]:
         yield made
 
 
+async def test_a_connection_goes_back_to_the_pool_without_a_further_statement(
+    tables: Tables, postgres_server: PostgresNode
+) -> None:
+    pid = await tables.value(SESSION)
+    [last] = postgres_server.sql(f"SELECT query FROM pg_stat_activity WHERE pid = {pid}")  # noqa: S608
+    assert "RESET" not in last
+
+
 # ---------------------------------------------------------------- lost answers
 
 

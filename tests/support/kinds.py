@@ -6,6 +6,7 @@ that have none of them, and the gate all but `campaign`. `make campaign` runs th
 
 from __future__ import annotations
 
+import os
 from typing import Final
 
 import pytest
@@ -55,8 +56,10 @@ def _needs_another_process(item: pytest.Item) -> bool:
 
 def _tests_the_broker_on_redis(item: pytest.Item) -> bool:
     """Tell whether it tests `RedisBroker`. Of that, the gate tests only the mailboxes."""
+    if "mailbox" in item.nodeid:
+        return False
     if item.path.parent.name == "remote":
-        return item.path.name != "test_mailboxes.py"
+        return True
     if item.path.parent.name not in {"brokers", "stream_agents", "middleware"}:
         return False
     _, _, parameters = item.name.lower().removesuffix("]").partition("[")
@@ -110,8 +113,17 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.xdist_group(_group_of(item)))
     part = config.getoption("part")
     if part is not None:
-        config.option.markexpr = ""  # the default leaves the campaign out
+        if config.option.markexpr == "not campaign":  # the default, of pyproject.toml
+            config.option.markexpr = ""
         items[:] = [item for item in items if _part_of(item) == part]
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """Fail in CI if a test was skipped, because its promise would then be untested."""
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    if "CI" in os.environ and reporter is not None and reporter.stats.get("skipped"):
+        reporter.line("\nno test may be skipped in CI", red=True)
+        session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
 
 def pytest_fixture_setup(

@@ -14,10 +14,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import sha1
 from itertools import count
-from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any, Final, Literal, cast
 
 import pytest
+from waiting import block_until
 
 from effactor_interpreters.brokers.redis.client import RedisClient, redis_clients
 from effactor_interpreters.brokers.redis.script import SCRIPT
@@ -52,14 +52,6 @@ def free_port() -> int:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port: int = free.getsockname()[1]
         return port
-
-
-def block_until(is_true: Callable[[], object], seconds: float = 30.0) -> None:
-    """Wait for a condition, without an event loop."""
-    end = monotonic() + seconds
-    while not is_true():
-        assert monotonic() < end, f"not true after {seconds} s"
-        sleep(0.01)
 
 
 class RedisServer:

@@ -46,7 +46,7 @@ async def eventually(read: Callable[[], object], expected: object = True) -> Non
 
     with suppress(TimeoutError):
         await until(is_as_expected)
-    assert found == expected
+    assert found == expected, f"found {found!r}, expected {expected!r}"
 
 
 def block_until(

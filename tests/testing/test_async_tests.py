@@ -74,6 +74,28 @@ def test_made():
 
 
 @pytest.mark.search
+def test_each_schedule_of_a_test_case_of_unittest_has_a_new_instance(session: Session) -> None:
+    body = """
+import asyncio, unittest
+
+instances = []
+
+@pytest.mark.explore(schedules=5)
+class TestCase(unittest.IsolatedAsyncioTestCase):
+    def setUp(self):
+        assert not hasattr(self, "rows")
+        self.rows = []
+
+    async def test_rows(self):
+        instances.append(self)
+        await asyncio.gather(asyncio.sleep(0.001), asyncio.sleep(0.002))
+
+def test_instances(): assert len({id(each) for each in instances}) == len(instances) > 1
+"""
+    session(body).assert_outcomes(passed=2)
+
+
+@pytest.mark.search
 def test_fixtures_may_use_the_simulation(session: Session) -> None:
     body = """
 @pytest.fixture

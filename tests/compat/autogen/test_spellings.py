@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any, assert_type
 
 import pytest
-from effort import scaled
+from effort import SEED, scaled
 from typing_extensions import override
 
 from effactor import Unhandled
@@ -212,7 +212,7 @@ def test_process_next_returns_when_the_handlers_have_begun(builder: str, is_sent
         await runtime.stop_when_idle()
 
     if builder != "failing":
-        verdict = explore(scenario, schedules=scaled(10))
+        verdict = explore(scenario, scaled(10), seed=SEED)
         assert verdict, str(verdict)
     asyncio.run(scenario())
 

@@ -1,0 +1,70 @@
+"""Each test runs where its kind says. A wrong rule would shrink the gate, and keep it green."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+TESTS = """
+import pytest
+from hypothesis import given, strategies
+
+@pytest.fixture
+def postgres_server(): ...
+
+def test_plain(): ...
+
+@given(strategies.none())
+def test_property(nothing): ...
+
+def test_server(postgres_server): ...
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("engine", ["sqlite", "temporal"])
+def test_chaos(engine): ...
+"""
+
+
+def session(pytester: pytest.Pytester, tests: str, *arguments: str) -> pytest.RunResult:
+    pytester.syspathinsert(Path(__file__).parent)
+    pytester.makeini("[pytest]\naddopts = -m 'not campaign'\nmarkers =\n process\n campaign")
+    pytester.makepyfile(**{"tests/durable/test_it": tests})
+    return pytester.runpytest_inprocess("-p", "kinds", "-v", *arguments)
+
+
+@pytest.fixture(autouse=True)
+def _no_other_plugins(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ([], ["plain", "property", "server"]),
+        (["-m", "not process and not campaign"], ["plain", "property"]),
+        (["--part=sql"], ["property", "chaos[sqlite]"]),
+        (["--part=temporal"], ["chaos[temporal]"]),
+        (["--part=simulation"], []),
+    ],
+)
+def test_a_selection_has_the_tests_of_its_kinds(
+    pytester: pytest.Pytester, arguments: list[str], expected: list[str]
+) -> None:
+    result = session(pytester, TESTS, *arguments)
+    passed = [line.split()[0] for line in result.outlines if " PASSED " in line]
+    assert [test.partition("::test_")[2] for test in passed] == expected
+
+
+def test_an_unmarked_test_gets_no_server_by_its_name(pytester: pytest.Pytester) -> None:
+    hidden = "\ndef test_hidden(request): request.getfixturevalue('postgres_server')"
+    result = session(pytester, TESTS + hidden)
+    result.stdout.fnmatch_lines(["*test_hidden uses postgres_server: give it the mark `process`"])
+
+
+def test_a_skipped_test_fails_the_session_in_ci(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CI", "true")
+    result = session(pytester, "import pytest\ndef test_it(): pytest.skip()")
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
