@@ -43,7 +43,7 @@ FOREIGN_SCOPES: Final = (
 
 EXCEPTIONS: Final = {
     "the user's code, in an example": """
-        Account.balance Down Look Payments.charge Transfer.cents balance billing.Cards.charge
+        Account.balance Down Get Look Payments.charge Transfer.cents balance billing.Cards.charge
         billing.charge charge checkout shop shop.Order shop.Shop.serve shop.carts.Cart
         steps.extend
     """,
