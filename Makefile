@@ -10,7 +10,7 @@ UV_VERSION := 0.13.15
 UV := .venv/bin/uv
 INSTALL := $(UV) pip install --quiet --python $(VENV) -c constraints.txt -b constraints.txt
 # tests/support/kinds.py has the kinds of tests, and the groups that stay in one process.
-PYTEST := pytest --numprocesses auto --dist loadgroup
+PYTEST := pytest --numprocesses auto --dist loadgroup --no-loadscope-reorder
 # Tests of servers often wait, so more processes than cores keep the cores busy.
 WAITING := --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 UNMARKED := -m "not search and not process and not campaign"
@@ -84,12 +84,10 @@ verifytypes: setup ## check with pyright that all public names have types
 	@$(call verify,effactor)
 	@$(call verify,effactor_interpreters)
 
-# Sphinx reports a warning only when it reads the page, so a check must read all pages again.
-FRESH := --fresh-env
 docs: venv ## build the documentation into docs/_build/html; a warning is an error
 	$(INSTALL) -e . --group test --group docs
 	python .ci/docs_scripts.py
-	sphinx-build --jobs auto --nitpicky --fail-on-warning $(FRESH) --quiet docs docs/_build/html
+	sphinx-build --jobs auto --nitpicky --fail-on-warning --fresh-env --quiet docs docs/_build/html
 
 # Not `pytest --cov`: the plugins of pytest may import effactor before that starts to measure.
 coverage: setup servers ## run the tests of the gate, and print which lines were not run
@@ -113,16 +111,16 @@ campaign-simulation: setup servers ## programs, actors, agents and the simulator
 	$(call campaign,simulation,2)
 
 campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
-	$(call campaign,sql,3)
+	$(call campaign,sql,2)
 
 campaign-temporal: setup servers ## durable runs on Temporal
-	$(call campaign,temporal,3)
+	$(call campaign,temporal,2)
 
 campaign-streams: setup servers faust ## topics, streams and stream agents, on Kafka and Redis
-	$(call campaign,streams,2)
+	$(call campaign,streams,1)
 
 campaign-hosts: setup servers ## hosts in processes, and on a Ray cluster of two nodes
-	$(call campaign,hosts,3)
+	$(call campaign,hosts,2)
 
 # The demos have an environment of their own: they must not need the tools for development.
 campaign-docs: setup servers bench-resolves ## the examples, all pages in a browser, and the demos

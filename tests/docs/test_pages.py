@@ -5,6 +5,7 @@ The gate looks at each kind of page once, and the campaign in the other widths a
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
@@ -90,10 +91,8 @@ def site() -> Iterator[str]:
     """The address of the documentation."""
     make = shutil.which("make")
     assert make is not None
-    # It builds only what has changed: in the gate, `make check` has built all pages.
-    command = [make, "docs", "FRESH="]
-    built = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert built.returncode == 0, built.stdout + built.stderr
+    if "EFFACTOR_DOCS_ARE_BUILT" not in os.environ:  # the gate sets it, after `make check`
+        subprocess.run([make, "docs"], cwd=ROOT, check=True)
     handler = partial(QuietHandler, directory=ROOT / "docs/_build/html")
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         Thread(target=server.serve_forever).start()

@@ -863,7 +863,7 @@ def _never(_lease: object) -> bool:
     return False
 
 
-@pytest.mark.search
+@pytest.mark.process
 async def test_a_worker_of_temporal_begins_no_call_of_an_activity_that_has_ended(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
@@ -892,7 +892,7 @@ def _ignore(*_details: object) -> None:
     pass
 
 
-@pytest.mark.search
+@pytest.mark.process
 async def test_temporal_without_a_store_warns(
     request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
 ) -> None:

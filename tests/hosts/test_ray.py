@@ -196,6 +196,7 @@ class Toucher(Actor[Path]):
         return os.getpid()
 
 
+@pytest.mark.campaign
 @pytest.mark.ray
 async def test_a_host_has_run_its_exit_hooks_when_the_shutdown_ends(tmp_path: Path) -> None:
     async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:

@@ -99,14 +99,21 @@ async def test_a_chain_that_was_followed_before_is_followed_anew_after_a_reply(
 
     class End(Actor[str]):
         async def on_receive(self, message: str) -> str:
-            import asyncio
-
             await asyncio.sleep(1)
             return "end"
 
-    for actor, name in ((Start, "start"), (Middle, "middle"), (End, "end")):
-        await system.spawn(actor, name)
-    assert await (await system.get_actor("/start")).ask("go") == "told"
+    class Visitor(Actor[str]):
+        """Its ask follows the whole chain, while that still leads to the last actor."""
+
+        async def on_receive(self, message: str) -> str:
+            await asyncio.sleep(0.5)
+            return str(await start.ask("go"))
+
+    start = await system.spawn(Start, "start")
+    await system.spawn(Middle, "middle")
+    await system.spawn(End, "end")
+    visitor = await system.spawn(Visitor, "visitor")
+    assert await asyncio.gather(start.ask("go"), visitor.ask("go")) == ["told", "told"]
 
 
 def test_an_ask_under_a_timeout_of_asyncio_is_no_deadlock(

@@ -101,7 +101,13 @@ class Site:
 # ------------------------------------------------------------ timestamps
 
 
-@pytest.fixture(params=["memory", "redis_server", "kafka_server"])
+@pytest.fixture(
+    params=[
+        "memory",
+        pytest.param("redis_server", marks=pytest.mark.campaign),
+        pytest.param("kafka_server", marks=pytest.mark.process),
+    ]
+)
 def broker(request: pytest.FixtureRequest) -> Any:
     if request.param == "memory":
         return MemoryBroker()

@@ -7,6 +7,8 @@ that have none of them, and the gate all but `campaign`. `make campaign` runs th
 from __future__ import annotations
 
 import os
+from collections import Counter
+from pathlib import Path
 from typing import Final
 
 import pytest
@@ -32,7 +34,10 @@ FOLDERS_OF_PARTS: Final = {
     "hosts": ("tests/hosts",),
     "docs": ("docs", "tests/docs", "tests/pages"),
 }
-"""All other folders belong to `simulation`, and tests on Temporal to `temporal`."""
+"""All other folders belong to `simulation`. `temporal` takes its tests from those of `sql`."""
+
+LONG_GROUPS: Final = {"kafka", "temporal", "tests/hosts/test_ray.py"}
+"""The groups of `_group_of` that take minutes."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -71,20 +76,34 @@ def _may_draw_other_cases(item: pytest.Item) -> bool:
     """Tell whether a campaign gives a test of the gate other seeds or more examples."""
     if not isinstance(item, pytest.Function) or _has_mark(item, "process"):
         return False
-    uses_effort = not {"scaled", "seeds", "SEED"}.isdisjoint(vars(item.module))
-    return uses_effort or is_hypothesis_test(item.obj)
+    if is_hypothesis_test(item.obj):
+        return True
+    is_search = _has_mark(item, "search") and "world" not in item.fixturenames
+    return is_search and not {"scaled", "seeds", "SEED"}.isdisjoint(vars(item.module))
+
+
+def _part_of_path(path: Path, root: Path) -> str:
+    for part, folders in FOLDERS_OF_PARTS.items():
+        if any(path.is_relative_to(root / folder) for folder in folders):
+            return part
+    return "simulation"
 
 
 def _part_of(item: pytest.Item) -> str | None:
     """Return the part of the campaign that runs a test."""
     if not _has_mark(item, "campaign") and not _may_draw_other_cases(item):
         return None
-    if "temporal" in item.nodeid:
-        return "temporal"
-    for part, folders in FOLDERS_OF_PARTS.items():
-        if any(item.nodeid.startswith(f"{folder}/") for folder in folders):
-            return part
-    return "simulation"
+    part = _part_of_path(item.path, item.config.rootpath)
+    return "temporal" if part == "sql" and "temporal" in item.nodeid else part
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not import the tests of other parts, which would take half a minute."""
+    part = config.getoption("part")
+    if part is None or collection_path.is_dir():
+        return None
+    wanted = "sql" if part == "temporal" else part
+    return True if _part_of_path(collection_path, config.rootpath) != wanted else None
 
 
 def _group_of(item: pytest.Item) -> str:
@@ -101,21 +120,35 @@ def _group_of(item: pytest.Item) -> str:
     return item.nodeid.partition("::")[0]
 
 
+def _distribute(items: list[pytest.Item]) -> None:
+    """Group the tests for xdist. Those that wait come first, so no core is idle at the end."""
+    groups = {item: _group_of(item) for item in items}
+    waiting = {group for item, group in groups.items() if _has_mark(item, "process")}
+    sizes = Counter(groups.values())
+
+    def rank(item: pytest.Item) -> tuple[bool, bool, int]:
+        group = groups[item]
+        return group not in LONG_GROUPS, group not in waiting, -sizes[group]
+
+    items.sort(key=rank)
+    for item, group in groups.items():
+        item.add_marker(pytest.mark.xdist_group(group))
+
+
 @pytest.hookimpl(tryfirst=True)  # before -m selects, and before xdist reads the groups
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    is_distributed = config.getoption("loadgroup", default=False)
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
         if _tests_the_broker_on_redis(item):
             item.add_marker(pytest.mark.campaign)
-        if is_distributed:
-            item.add_marker(pytest.mark.xdist_group(_group_of(item)))
     part = config.getoption("part")
     if part is not None:
         if config.option.markexpr == "not campaign":  # the default, of pyproject.toml
             config.option.markexpr = ""
         items[:] = [item for item in items if _part_of(item) == part]
+    if config.getoption("loadgroup", default=False):
+        _distribute(items)
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
@@ -131,5 +164,5 @@ def pytest_fixture_setup(
 ) -> None:
     """Keep servers out of `make test`, also those that a test gets by `getfixturevalue`."""
     test: pytest.Item = request._pyfuncitem  # `request.node` is the session for a shared server
-    if fixturedef.argname in SERVERS and not _has_mark(test, "process", "campaign"):
+    if fixturedef.argname in SERVERS and not _has_mark(test, "search", "process", "campaign"):
         pytest.fail(f"{test.nodeid} uses {fixturedef.argname}: give it the mark `process`")
