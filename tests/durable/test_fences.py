@@ -214,8 +214,11 @@ def signal(name: str) -> NewItem:
     return NewItem("r", "signal", name, "null")
 
 
-async def test_a_release_that_meets_a_sender_wakes_the_run_at_once(tables: Tables) -> None:
-    wake = await tables.write_during(inbox.send(signal("go"), NOW), release(wake=None))
+@pytest.mark.parametrize("timer", [None, NOW + 3600], ids=["no timer", "a later timer"])
+async def test_a_release_that_meets_a_sender_wakes_the_run_at_once(
+    tables: Tables, timer: float | None
+) -> None:
+    wake = await tables.write_during(inbox.send(signal("go"), NOW), release(wake=timer))
     assert wake == NOW
 
 
