@@ -167,3 +167,14 @@ def test_an_error_about_a_file_of_settings_shows_no_secret(tmp_path: Path) -> No
 def test_a_wrong_topic_config_is_refused(topic_config: Any, text: str) -> None:
     with pytest.raises((TypeError, ValueError), match=text):
         KafkaBroker("a", topic_config=topic_config)
+
+
+def test_a_small_acknowledgement_does_not_overtake_one_that_has_no_room() -> None:
+    queue = OutputQueue(transaction_timeout=10)
+    queue.max_bytes = 100
+    partition = Mock(uncommitted=0)
+    for size in (60, 60, 10):
+        output: Any = (Mock(size=size, topic=Mock(compact=False)), None)
+        queue.add(partition, [output])
+    commit = queue.next_commit()
+    assert [record.size for record in commit.records] == [60]
