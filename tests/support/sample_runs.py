@@ -6,9 +6,9 @@ The runs are real: the simulator performs them up to the present time, and `fill
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 import random
+import re
 import time
 from contextlib import contextmanager
 from datetime import date
@@ -24,6 +24,7 @@ from effactor.coordination import Limit
 from effactor.interpreters import Durable, simulate
 from effactor.programs import checkpoint, free_progress
 from effactor_interpreters.durable.interpreter import sql_engine_of
+from effactor_interpreters.storage.database import schema
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 from effactor_interpreters.storage.transactions import execute, execute_many
 from gateway import Charge, NoAnswer, Outcome
@@ -44,6 +45,8 @@ DAY = 86_400
 CUSTOMERS = ("ada", "bob", "eve", "fay", "gus", "ivy", "jon")
 EXPORTS = Limit("exports", 2)
 _BOOLEAN_COLUMNS = {"effactor_events": 9, "effactor_children": 3}
+
+Tables = dict[str, list[list[object]]]
 
 
 async def _latency() -> None:
@@ -146,7 +149,17 @@ async def _sell_tickets(durable: Durable, payments: Payments) -> None:
     await order(106, "C2", "visa")
 
 
-async def _a_week(end: float) -> str:
+def _read_tables() -> Transaction[Tables]:
+    """Read all tables but that of the replicas, so that no run of the copy has a living owner."""
+    tables: Tables = {}
+    for table in re.findall(r"CREATE TABLE IF NOT EXISTS (\w+)", schema()):
+        if table != "effactor_replicas":
+            rows = yield from execute(f"SELECT * FROM {table} ORDER BY 1, 2")  # noqa: S608
+            tables[table] = [list(row) for row in rows]
+    return tables
+
+
+async def _a_week(end: float) -> Tables:
     await asyncio.sleep(end - time.time() - 5 * DAY)
     gateway = Gateway()
     payments = Payments()
@@ -169,7 +182,7 @@ async def _a_week(end: float) -> str:
         for run in waiting[:3]:
             await durable.signal(run.id, "card changed")
         await asyncio.sleep(end - time.time() - 20)
-        return await durable.snapshot([run.id for run in await durable.runs()])
+        return await sql_engine_of("fill", durable).database.read(_read_tables)
 
 
 def _end_of_week() -> float:
@@ -179,15 +192,14 @@ def _end_of_week() -> float:
 
 
 @cache
-def _tables() -> dict[str, list[list[object]]]:
+def _tables() -> Tables:
     logging.disable()
     try:
         run = simulate(partial(_a_week, _end_of_week()), max_steps=1_000_000, jitter=0)
     finally:
         logging.disable(logging.NOTSET)
     assert run.value is not None, run.error
-    tables: dict[str, list[list[object]]] = json.loads(run.value)["tables"]
-    return tables
+    return run.value
 
 
 def _insert_all(*, is_postgres: bool) -> Transaction[None]:

@@ -1,20 +1,16 @@
-"""The sweep of a client with several runs: across a deployment, and from a real journal."""
+"""The sweep of a client with several runs, also across a deployment."""
 
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 import time
-from collections import Counter
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from effactor import (
     Actor,
-    ActorSystem,
     AskFailed,
     Do,
     Succeeded,
@@ -30,10 +26,8 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.errors import BadToken, RunStuck
-from effactor.interpreters import Durable, Failure, Verdict, crash_sweep, simulate
+from effactor.interpreters import Durable, Failure, Verdict, crash_sweep
 from effactor.programs import Again, step_key
-from effactor_interpreters.durable.sql import snapshots
-from effactor_interpreters.storage.database import schema
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -326,37 +320,24 @@ def test_the_check_waits_for_the_outbox(*, is_client: bool) -> None:
     assert verdict.ok, str(verdict)
 
 
-def snapshot_during_a_transfer() -> str:
-    async def scenario() -> str:
-        async with (
-            ActorSystem() as system,
-            Durable(system, "bank.db", [transfer], actors=[Account]) as durable,
-        ):
-            await durable.run(transfer(), id="a")
-            return await durable.snapshot(["a"])
-
-    run = simulate(scenario)
-    assert run.value is not None, run.error
-    return run.value
+class Branch(Account, persistent="branch"):
+    """Passes each debit on to an account of another class."""
 
 
-def test_a_snapshot_has_the_outbox() -> None:
-    verdict = crash_sweep(
-        starts(),
-        is_booked,
-        programs=[transfer],
-        actors=[Account],
-        journal=snapshot_during_a_transfer(),
-        setup=outside.clear,
-        orders=1,
-    )
-    assert verdict.ok, str(verdict)
+@program
+def transfer_from_a_branch() -> Do[None, AskFailed]:
+    yield from free_ask(virtual(Branch, "ada"), -30)
 
 
 def test_an_entry_of_the_outbox_without_a_receiver_fails_the_sweep_and_is_named() -> None:
-    journal = snapshot_during_a_transfer().replace('"account', '"ledger').replace("Account", "Gone")
-    verdict = crash_sweep(starts(), programs=[transfer], journal=journal, max_steps=300)
-    assert "virtual actors ledger in actors=" in str(failure_of(verdict).error)
+    # The process that follows a crash has never heard of `Account`.
+    verdict = crash_sweep(
+        starts(a=transfer_from_a_branch()),
+        programs=[transfer_from_a_branch],
+        actors=[Branch],
+        max_steps=300,
+    )
+    assert "virtual actors account in actors=" in str(failure_of(verdict).error)
 
 
 # ---------------------------------------------------------------- a deployment
@@ -409,113 +390,6 @@ def test_a_client_whose_signal_has_no_key_is_told_so() -> None:
     assert "give each signal a key=" in str(crash_sweep(scenario, programs=[waits], orders=1))
 
 
-# ---------------------------------------------------------------- the futures of real runs
-
-
-@dataclass(frozen=True)
-class CountRental:
-    pass
-
-
-class Shop(Actor[CountRental], persistent="shop"):
-    def __init__(self) -> None:
-        self.rentals = 0
-
-    def save_state(self) -> int:
-        return self.rentals
-
-    def load_state(self, state: int) -> None:
-        self.rentals = state
-
-    async def on_receive(self, message: CountRental) -> int:
-        self.rentals += 1
-        return self.rentals
-
-
-def refund(cents: int) -> None:
-    outside["refunded"] = outside.get("refunded", 0) + cents  # the fault: it has no key
-
-
-@program
-def rental() -> Do[int, AskFailed]:
-    yield from free_call(charge, 100)
-    yield from free_ask(virtual(Shop, "main"), CountRental())
-    yield from Limit("bikes", 1).with_permit(free_signal("returned"))
-    yield from free_call(refund, 100)
-    count: int = yield from free_ask(virtual(Shop, "main"), CountRental())
-    return count
-
-
-@program
-def holiday() -> Do[int, AskFailed]:
-    return (yield from free_run(rental(), id="rental"))
-
-
-async def production(where: str) -> str:
-    """Take a snapshot of a parent whose child waits for a permit that another run holds."""
-
-    async def until_waiting(run: str, what: str) -> None:
-        while not any(what in "".join(each.waits) for each in await durable.runs(prefix=run)):  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
-
-    async with (
-        ActorSystem() as system,
-        Durable(system, where, [holiday, rental], actors=[Shop]) as durable,
-    ):
-        await durable.start(rental(), id="other")
-        await until_waiting("other", "returned")
-        await durable.start(holiday(), id="holiday")
-        await until_waiting("rental", "permit")
-        await durable.signal("rental", "returned", key="scan-1")
-        with pytest.raises(LookupError, match="no run with the id 'nobody'"):
-            await durable.snapshot(["holiday", "nobody"])
-        return await durable.snapshot(["holiday"])
-
-
-def assert_futures_are_swept(journal: str) -> None:
-    async def returns(durable: Durable) -> None:
-        await durable.signal("rental", "returned", key="scan-1")
-
-    def check(exits: dict[str, object]) -> None:
-        assert exits == {"holiday": Succeeded(3), "rental": Succeeded(3)}
-        assert outside == {"refunded": 100}
-
-    verdict = crash_sweep(
-        returns,
-        check,
-        programs=[holiday, rental],
-        actors=[Shop],
-        journal=journal,
-        setup=outside.clear,
-        orders=1,
-    )
-    assert "`call refund(100)` of the run 'rental' ran twice" in failure_of(verdict).deviations[1]
-
-
-def test_the_futures_of_a_snapshot_have_its_children_permits_signals_and_actors() -> None:
-    run = simulate(lambda: production("shop.db"))
-    assert run.value is not None, run.error
-    assert_futures_are_swept(run.value)
-    runs = Counter(row[0] for row in json.loads(run.value)["tables"]["effactor_runs"])
-    assert runs == {"holiday": 1, "rental": 1}
-
-
-def test_the_futures_of_runs_from_postgres_are_swept(postgres_url: str) -> None:
-    assert_futures_are_swept(asyncio.run(production(postgres_url)))
-
-
-def test_the_clock_begins_at_the_time_of_the_snapshot() -> None:
-    in_2030 = 1_900_000_000
-    journal = snapshots.JournalSnapshot(in_2030, {}).dumps()
-    seconds_until_the_step(journal=journal, orders=1, crashes=0)
-    assert round(outside["time"]) == in_2030
-
-
-def test_a_snapshot_knows_each_table() -> None:
-    tables = set(re.findall(r"CREATE TABLE IF NOT EXISTS (\w+)", schema()))
-    assert tables == {*snapshots.RUN_TABLES, *snapshots.ACTOR_TABLES, *snapshots.LEFT_OUT_TABLES}
-
-
 # ---------------------------------------------------------------- bad input
 
 
@@ -531,8 +405,6 @@ async def without_argument() -> None:
         (starts(), {"cancel": False}, "cancel is only for the sweep of one program"),
         (starts(), {"orders": 0}, "orders must be an integer >= 1"),
         (starts(), {"crashes": -1}, "crashes must be"),
-        (starts(), {"journal": "runs.json"}, "of a file, pass its content"),
-        (starts(), {"journal": '{"format": 1, "taken": 0, "tables": {}}'}, "take a new snapshot"),
         (starts(), {"token": "crash-0-down-0-seed-0"}, "sweep of a client"),
         (starts(a=attempts()), {"token": "order-0-crash-99.0-down-0-seed-0"}, "before this crash"),
         (without_argument, {}, "a client takes one argument"),

@@ -209,10 +209,6 @@ class Engine(Protocol):
         """Read a run; None if it has ended. Raise `RunStuck` if it cannot be read."""
         ...
 
-    async def copy_runs(self, runs: list[str], store: Store | None) -> str:
-        """Encode runs and the actors of *store*, as `Durable.snapshot` describes it."""
-        ...
-
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Delete old ended runs, and old replies in *store*; return the number of runs."""
         ...

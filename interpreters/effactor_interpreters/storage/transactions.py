@@ -60,8 +60,6 @@ _SPELLINGS: Final = {
     "NOW": _Spelling(_SERVER_TIME, "0"),
     # A time that has come for all processes, even if the clock that has told it is ahead.
     "AT_MOST_NOW": _Spelling(f"least(%::float8, {_SERVER_TIME})", "%"),
-    # As the first statement: all later ones see the same commits.
-    "ONE_MOMENT": _Spelling("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SELECT 1"),
     "SERIAL": _Spelling(
         "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"
     ),

@@ -12,7 +12,7 @@ The modules with SQL have transactions, and do no I/O:
 - `inbox`: any process sends signals and cancellations.
 - `commands`: any process creates, restarts, abandons and prunes runs.
 - `children`: runs start runs, and get their exits.
-- `statuses`: any process reads what runs do, and `snapshots` copies them for the crash sweep.
+- `statuses`: any process reads what runs do.
 
 The others run them:
 

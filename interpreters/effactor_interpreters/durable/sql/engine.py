@@ -20,7 +20,6 @@ from effactor_interpreters.durable.sql import (
     inbox,
     journal,
     ownership,
-    snapshots,
     statuses,
 )
 from effactor_interpreters.durable.sql.engine_steps import end_by_force
@@ -469,18 +468,6 @@ class SqlEngine:
         if events and events[-1].kind == "end":
             return None
         return RunSnapshot(events, signals)
-
-    async def copy_runs(self, runs: list[str], store: Store | None) -> str:
-        """Encode runs and the actors of *store*, as `Durable.snapshot` describes it."""
-        has_actors = store is not None and store.database is self.database
-        copy = partial(snapshots.copy, runs, with_actors=has_actors)
-        # As a write, because only that is one transaction.
-        with self._naming_unknown_runs():
-            tables = await self.database.write(copy, is_repeatable=True)
-        if store is not None and not has_actors:
-            # After the runs: an actor that is ahead of a run answers its repeated step alike.
-            tables |= await store.database.write(snapshots.copy_actors, is_repeatable=True)
-        return snapshots.JournalSnapshot(self.now(), tables).dumps()
 
     @contextmanager
     def _naming_unknown_runs(self) -> Generator[None]:

@@ -234,16 +234,11 @@ def end_by_force(run: str, ending: Ending, values: Values, now: float) -> Transa
     """End a run if it is stuck, and do what its finalizers would; return whether it was stuck."""
     if not (yield from commands.abandon(run, ending, now)):
         return False
-    yield from return_permits(run, values, now)
+    grants = yield from permits.give_back_all(run, now)
+    yield from _send_permits(grants, values, now)
     yield from children.cancel_all(run, now)
     yield from children.tell_parent(run, ending.body, now)
     return True
-
-
-def return_permits(run: str, values: Values, now: float) -> Transaction[None]:
-    """Remove all tickets of a run that will not return them, and signal those who are served."""
-    grants = yield from permits.give_back_all(run, now)
-    yield from _send_permits(grants, values, now)
 
 
 def _send_permits(

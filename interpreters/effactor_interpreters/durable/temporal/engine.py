@@ -466,13 +466,6 @@ class TemporalEngine:
         workflow_state = await _checked_state(reader)
         return RunSnapshot(_journal_with_news(workflow_state, time.time()))
 
-    async def copy_runs(self, runs: list[str], store: Store | None) -> str:
-        """Refuse, because a sweep runs on the tables of SQL."""
-        raise ValueError(
-            "snapshot: it needs runs in SQLite or Postgres, and these are on Temporal; to try new "
-            "code against their histories, call check()"
-        )
-
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Have old ended runs deleted, with their permits and replies; return their number."""
         before = time.time() - seconds

@@ -10,7 +10,6 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.errors import RunStuck
 from effactor.programs._exits import Died
-from effactor_interpreters.durable.sql import snapshots
 from effactor_interpreters.testing.crash_sweep.execution import RESTART_SECONDS, Execution
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.points import PointCounter
@@ -21,7 +20,6 @@ if TYPE_CHECKING:
     from contextlib import ExitStack
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.sql.snapshots import JournalSnapshot
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.testing.crash_sweep.points import PassedPoint
     from effactor_interpreters.testing.crash_sweep.processes import PendingTransaction
@@ -43,23 +41,16 @@ class ClientExecution(Execution):
     """
 
     def __init__(
-        self,
-        subject: Subject,
-        trial: ClientTrial,
-        dead: ExitStack,
-        client: Client,
-        journal: JournalSnapshot | None,
+        self, subject: Subject, trial: ClientTrial, dead: ExitStack, client: Client
     ) -> None:
         """*dead* is given what closes a dead process."""
         super().__init__(subject, TrialHistory(self._draw_delay), dead)
         self.trial: Final = trial
         self.moments: list[RunMoment] = []
         self._client = client
-        self._journal = journal
         self._delays = Random(self._seed())
         self._counter = self._new_counter()
         self._exits: dict[str, Exit[Any, Any]] = {}
-        self._ended_before: set[str] = set()  # the runs that the journal has with their ends
         self._has_client_failed = False
 
     @property
@@ -98,18 +89,6 @@ class ClientExecution(Execution):
             self._counter = self._new_counter()
             downtime = self.trial.crashes[len(self.crashes) - 1].downtime
             self._latest.process.skip(downtime + RESTART_SECONDS)
-        elif self._journal is not None:
-            self._load(self._journal)
-
-    def _load(self, journal: JournalSnapshot) -> None:
-        process, _durable, engine, environment = self._latest
-        disk = process.disk
-        process.skip(max(0.0, journal.taken - process.now().timestamp()))
-        disk.at_once(disk.write(lambda: snapshots.load(journal, environment.programs.values)))
-        unfinished = disk.at_once(engine.unfinished_ids())
-        self._ended_before = set(disk.run_ids()).difference(unfinished)
-        for run in disk.run_ids():
-            self.history.begin_with(run, disk.at_once(engine.events(run)).events)
 
     @override
     async def _perform(self, release: Release) -> None:
@@ -128,8 +107,7 @@ class ClientExecution(Execution):
         if not self._exits:
             raise AssertionError("there is no run; let the client await durable.start(...)")
         for run, outcome in self._exits.items():
-            is_unchecked = self._subject.check is None and run not in self._ended_before
-            if is_unchecked and isinstance(outcome, Died):
+            if self._subject.check is None and isinstance(outcome, Died):
                 outcome.defect.add_note(f"It has ended the run {quoted(run)}.")
                 raise outcome.defect
         await self._subject.verify(self._exits, system)

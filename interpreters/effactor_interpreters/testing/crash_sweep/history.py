@@ -91,13 +91,11 @@ class TrialHistory:
             answered = process.disk.answered_positions(run)
             self._unanswered[run] = [step for step in steps if step.position not in answered]
 
-    def begin_with(self, run: str, journal: list[JournalEvent]) -> None:
-        """Begin a generation of a run, with the events that it has from before the trial."""
+    def _begin_generation(self, run: str) -> None:
         assert self._environment is not None
         self._latest[run] = len(self.generations)
         self._started[run] = []
-        events = [event for event in journal if event.kind != "end"]
-        self.generations.append(Generation(run, events, {}, self._environment))
+        self.generations.append(Generation(run, [], {}, self._environment))
 
     def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Keep an event. It replaces those that a crash has lost."""
@@ -105,7 +103,7 @@ class TrialHistory:
         run = machine.run
         journal = self.generations[self._latest[run]].journal if run in self._latest else []
         if event.kind == "start" and not (journal and journal[0].body == event.body):
-            self.begin_with(run, [])
+            self._begin_generation(run)
         generation = self.generations[self._latest[run]]._replace(environment=self._environment)
         self.generations[self._latest[run]] = generation
         generation.journal[event.number :] = [event]

@@ -34,7 +34,6 @@ from effactor.programs._structure import function_name, is_program
 from effactor.traces._steps import steps_of
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.sql.snapshots import JournalSnapshot
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -92,7 +91,6 @@ def crash_sweep(
     on_start: Callable[[ActorSystem], object] | None = None,
     orders: int | None = None,
     crashes: int | None = None,
-    journal: str | None = None,
     max_downtime: Duration = math.inf,
     late_signals: bool = True,
     cancel: bool = True,
@@ -154,8 +152,6 @@ def crash_sweep(
         orders: For a client, the number of orders of events to try; by default 10.
         crashes: For a client, the most crashes of one trial; by default 1. The places of the later
             ones are drawn.
-        journal: For a client, the runs and actors with which each trial begins, from
-            `Durable.snapshot`. The clock begins at the time of the snapshot.
         max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
         late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists.
         cancel: Whether the run may be cancelled; *check* then gets `Interrupted()`. It is first
@@ -174,8 +170,8 @@ def crash_sweep(
 
     Raises:
         BadToken: If *token* is not from a sweep, or the run ends before its crash or cancellation.
-        ValueError: If *upgrade* replaces no program, if *journal* is no snapshot, or if an option
-            is only for a client, or only for one program.
+        ValueError: If *upgrade* replaces no program, or if an option is only for a client, or only
+            for one program.
     """
     checker: Any = (lambda: check) if is_program(check) else check
     for name, function in {"check": checker, "setup": setup, "on_start": on_start}.items():
@@ -200,7 +196,7 @@ def crash_sweep(
         _refuse({"cancel": not cancel}, "one program", "only the client cancels its runs")
         release = Release(None, programs)
     else:
-        options = {"orders": orders, "crashes": crashes, "journal": journal}
+        options = {"orders": orders, "crashes": crashes}
         is_given = {name: value is not None for name, value in options.items()}
         _refuse(is_given, "a client", "pass `async def scenario(durable)`, which starts the run")
         release = release_of(cast("Program[Any, Any, Any]", program), programs)
@@ -208,8 +204,6 @@ def crash_sweep(
     crashes = _CRASHES if crashes is None else crashes
     check_count(SWEEP, "orders", orders)
     count(SWEEP, "crashes", crashes, 0)
-    check_type(SWEEP, "journal", journal, str | None, "the text of `await durable.snapshot(ids)`")
-    snapshot = None if journal is None else JournalSnapshot.loads(SWEEP, journal)
     subject = Subject(
         release=release,
         upgrade=release.upgraded(upgrade) if upgrade else None,
@@ -223,11 +217,11 @@ def crash_sweep(
         max_steps=max_steps,
     )
     client = cast("Client", program) if is_client else None
-    observe = partial(_observe, subject, client, snapshot)
+    observe = partial(_observe, subject, client)
     with _sweeping() as cleanup:
         findings = _SweepFindings(subject, observe, needs_travel=temporal)
         if client is not None:
-            clients = _ClientSweep(subject, cleanup, findings, client, snapshot)
+            clients = _ClientSweep(subject, cleanup, findings, client)
             if token is not None:
                 return clients.replay(token)
             return clients.search(seed, orders, crashes, max_downtime)
@@ -251,9 +245,7 @@ def _sweeping() -> Generator[ExitStack]:
         yield cleanup
 
 
-def _observe(
-    subject: Subject, client: Client | None, journal: JournalSnapshot | None, token: str
-) -> ObservedRun:
+def _observe(subject: Subject, client: Client | None, token: str) -> ObservedRun:
     """Run the trial of a token again, for the page of its failure."""
     with _sweeping() as cleanup:
         execution: Execution
@@ -261,7 +253,7 @@ def _observe(
             execution = ProgramExecution(subject, Trial.from_token(token), cleanup)
         else:
             trial = ClientTrial.from_token(token)
-            execution = ClientExecution(subject, trial, cleanup, client=client, journal=journal)
+            execution = ClientExecution(subject, trial, cleanup, client=client)
         with StepObserver() as observer:
             execution.run()
         assert execution.last_run is not None
@@ -404,17 +396,10 @@ class _ClientSweep:
     """The trials of a client."""
 
     def __init__(
-        self,
-        subject: Subject,
-        dead: ExitStack,
-        findings: _SweepFindings,
-        client: Client,
-        journal: JournalSnapshot | None,
+        self, subject: Subject, dead: ExitStack, findings: _SweepFindings, client: Client
     ) -> None:
         self._findings = findings
-        self._execution_of = partial(
-            ClientExecution, subject, dead=dead, client=client, journal=journal
-        )
+        self._execution_of = partial(ClientExecution, subject, dead=dead, client=client)
 
     def replay(self, token: str) -> Verdict:
         """Run the trial of a token."""
