@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from lives import DAY, Book, Note, as_main, life, outsider, process, simulated, slow
+from typing_extensions import override
 
 from effactor import (
     ActorRef,
@@ -185,6 +186,29 @@ async def test_a_run_is_stuck_after(change: str) -> None:
         await life(changed)
     assert performed == []
     assert await life(version(before.attempt())) == "done"
+
+
+@simulated
+async def test_the_error_of_a_stuck_run_names_the_order_of_a_set_as_a_cause() -> None:
+    hashes = {"tea": 1, "honey": 2}
+
+    @dataclass(frozen=True)
+    class Shop:
+        name: str
+
+        @override
+        def __hash__(self) -> int:
+            return hashes[self.name]
+
+    @program
+    def visits_all() -> Do[None]:
+        for shop in {Shop("tea"), Shop("honey")}:
+            yield from free_call(str, shop.name)
+
+    await life(version(visits_all()), 60)
+    hashes.update(tea=2, honey=1)  # as in a process with another hash seed
+    with pytest.raises(RunStuck, match=r"the order of a set, .* use sorted"):
+        await life(version(visits_all()))
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,6 @@ from effactor import (
     free_signal,
     free_sleep,
     free_uuid,
-    gather,
     handler,
     perform,
     program,
@@ -320,23 +319,6 @@ def audits_a_few_orders(has_bug: bool) -> Do[None]:
 
 
 @program
-def loops_over_a_set(has_bug: bool) -> Do[None]:
-    shops = {item.partition("/")[0] for item in ("tea/green", "tea/black", "honey/dark")}
-    for shop in shops if has_bug else sorted(shops):
-        yield from free_call(mark, shop)
-
-
-def stock() -> frozenset[str]:
-    return frozenset({"tea", "honey"})
-
-
-@program
-def gathers_over_a_result(has_bug: bool) -> Do[None]:
-    items = yield from free_call(stock)
-    yield from gather([free_call(mark, each) for each in (items if has_bug else sorted(items))])
-
-
-@program
 def picks_a_shard(has_bug: bool) -> Do[None]:
     yield from free_call(mark, (hash("ada") if has_bug else zlib.crc32(b"ada")) % 4)
 
@@ -390,8 +372,6 @@ BUGS = [
     Bug(has_a_sale_on_one_day, "a body reads the clock at test_crash", {"check": finishes}),
     Bug(makes_an_id, "a body draws a random value at test_crash", {"check": finishes}),
     Bug(audits_a_few_orders, "a body draws a random value at test_crash", {"check": finishes}),
-    Bug(loops_over_a_set, "depends on the order of a set at test_crash", {"check": finishes}),
-    Bug(gathers_over_a_result, "depends on the order of a set at test_crash", {"check": finishes}),
     Bug(picks_a_shard, "a body calls hash() at test_crash", {"check": finishes}),
 ]
 each_bug = pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.step or bug.function.__name__)

@@ -1,11 +1,10 @@
-"""What the sweep does with signals, cancellations, upgrades and sets, and what its verdict says."""
+"""What the sweep does with signals, cancellations and upgrades, and what its verdict says."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 import sys
-import threading
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -28,7 +27,6 @@ from effactor.errors import BadToken, RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import Again, Interrupted, free_patched
 from effactor_interpreters.testing.crash_sweep.execution import Execution
-from effactor_interpreters.testing.crash_sweep.set_order import sets_in_order
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -308,33 +306,22 @@ class Item:
     name: str
 
 
-def uses(expression: Callable[[set[str]], object]) -> Any:
+def uses(expression: Callable[[], object]) -> Any:
     @program
     def main() -> Do[None]:
-        yield from free_call(note, expression({"tea", "honey"}))
+        yield from free_call(note, expression())
 
     return main()
 
 
-HARMLESS: dict[str, Callable[[set[str]], object]] = {
-    "the set itself": lambda names: names,
-    "sorted": sorted,
-    "len and in": lambda names: (len(names), "tea" in names),
-    "a sum": lambda names: sum(len(name) for name in names),
-    "a list of them, sorted": lambda names: sorted(list(names)),  # noqa: C414
-    "numbers": lambda _: list({1, 2, 3}),
-    "the hash of a number": lambda _: hash((1, 2)),
-    "a dict of dataclasses": lambda names: len({Item(name): 1 for name in names}),
-    "a logger, which reads the clock": lambda _: logging.makeLogRecord({}).msg,
+HARMLESS: dict[str, Callable[[], object]] = {
+    "the hash of a number": lambda: hash((1, 2)),
+    "a dict of dataclasses": lambda: len({Item("tea"): 1, Item("honey"): 1}),
+    "a logger, which reads the clock": lambda: logging.makeLogRecord({}).msg,
 }
-HARMFUL: dict[str, Callable[[set[str]], object]] = {
-    "tuple": tuple,
-    "list": lambda names: list(names),  # noqa: PLW0108 - the name is looked up in the replay
-    "join": lambda names: ", ".join(name for name in names),
-    "pop": lambda names: names.pop(),
-    "the first": lambda names: next(iter(names)),
-    "a difference of keys": lambda names: tuple(dict.fromkeys(sorted(names)).keys() - {"x"}),
-    "a clock that the simulator cannot replace": lambda _, now=datetime.now: now().year > 0,  # type: ignore[misc]
+HARMFUL: dict[str, Callable[[], object]] = {
+    "the hash of a dataclass with a string": lambda: hash(Item("tea")),
+    "a clock that the simulator cannot replace": lambda now=datetime.now: now().year > 0,  # type: ignore[misc]
 }
 
 
@@ -346,27 +333,15 @@ def test_the_audit_reports_only_what_another_process_could_do_differently(name: 
 
 def test_it_audits_a_program_without_a_source_file() -> None:
     names: dict[str, Any] = dict(globals())
-    source = (
-        "@program\ndef main():\n  for it in {'a', 'b', 'c'}:\n    yield from free_call(note, it)"
-    )
+    source = "@program\ndef main():\n  yield from free_call(note, hash('a'))"
     exec(compile(source, "<cell>", "exec"), names)  # noqa: S102
-    assert "the order of a set at <cell>:3" in str(crash_sweep(names["main"](), token=NO_CRASH))
+    assert "calls hash() at <cell>:3" in str(crash_sweep(names["main"](), token=NO_CRASH))
 
 
 def test_the_sweep_puts_back_all_that_it_has_replaced() -> None:
     def replaced() -> list[object]:
-        return [hash, dict(vars(set)), type(iter({"a", "b"})), sys.gettrace(), sys.getprofile()]
+        return [hash, sys.gettrace(), sys.getprofile()]
 
     before = replaced()
-    crash_sweep(uses(tuple))
+    crash_sweep(uses(lambda: None))
     assert replaced() == before
-
-
-def test_another_thread_keeps_the_real_order_of_sets() -> None:
-    iterators: list[object] = []
-    real = type(iter({"a", "b"}))
-    thread = threading.Thread(target=lambda: iterators.append(iter({"a", "b"})))
-    with sets_in_order([], is_descending=True, used=note):
-        thread.start()
-        thread.join()
-    assert type(iterators[0]) is real

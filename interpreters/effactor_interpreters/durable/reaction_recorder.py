@@ -27,7 +27,10 @@ if TYPE_CHECKING:
 
 _NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"
-_WAY_OUT: Final = "restore the code, and put the change behind free_patched"
+_WAY_OUT: Final = (
+    "restore the code, and put the change behind free_patched; if the code is unchanged, it may "
+    "depend on the order of a set, which differs between processes, so use sorted(...)"
+)
 
 
 class Difference(NamedTuple):

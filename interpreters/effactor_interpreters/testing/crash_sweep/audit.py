@@ -2,11 +2,14 @@
 
 All processes of a sweep are really one, with one hash seed. And no choice of downtimes shows a body
 that treats one day of the year differently. So the audit looks for the causes: a body that reads a
-clock, draws from the module `random` or calls `hash()`, and one that begins other steps if its sets
-have another order. The same replays show which lines the trials have reached.
+clock, draws from the module `random` or calls `hash()`. The same replays show which lines the
+trials have reached.
 
 A replay performs no step. It runs outside of the simulation, so clocks and entropy are the real
 ones, and a body that reaches them through a library does not fit its journal.
+
+Rejected: replays with other orders of sets. They must overwrite the built-in `set` in memory, and a
+run that depends on such an order only gets stuck, with an error that names this cause.
 """
 
 from __future__ import annotations
@@ -20,10 +23,13 @@ import sys
 import time
 import uuid
 from contextlib import contextmanager
+from dataclasses import fields, is_dataclass
+from decimal import Decimal
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 import effactor_interpreters
+from effactor._quoting import class_of
 from effactor.errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
@@ -32,7 +38,6 @@ from effactor_interpreters.simulation import sandbox
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
-from effactor_interpreters.testing.crash_sweep.set_order import has_fixed_hash, sets_in_order
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -54,7 +59,6 @@ _WRAPPERS: Final = (
 )
 _INTERPRETERS: Final = str(Path(effactor_interpreters.__file__).parent)
 _THIS_PACKAGE: Final = str(Path(__file__).parent)
-_SHOWN_SITES: Final = 3
 
 
 class Impurity(NamedTuple):
@@ -81,7 +85,6 @@ class Audit:
         self.reach: Final = ProgramCoverage()
         self._seen: set[int] = set()
         self._forbidden_call = ""
-        self._set_sites: dict[str, None] = {}
 
     def inspect(self, history: TrialHistory) -> Impurity | None:
         """Replay the journals of a trial, unless they are like earlier ones."""
@@ -100,23 +103,13 @@ class Audit:
 
     def _inspect(self, generation: Generation) -> Impurity | None:
         self._forbidden_call = ""
-        self._set_sites.clear()
-        modules = generation.environment.programs.modules().values()
-        with sets_in_order(modules, is_descending=False, used=self._set_used), self._watching():
+        with self._watching():
             stuck = _replay(generation)
         if self._forbidden_call:
             error = stuck or RunStuck(generation.run, self._forbidden_call)
             return Impurity(self._forbidden_call, error)
-        if stuck is None and self._set_sites:
-            with sets_in_order(modules, is_descending=True, used=self._set_used):
-                stuck = _replay(generation)
         if stuck is None:
             return None
-        if self._set_sites and _replay(generation) is None:
-            sites = [site for site in self._set_sites if site][-_SHOWN_SITES:]
-            where = f" at {' or '.join(sites)}" if sites else ""
-            cause = f"a body depends on the order of a set{where}, which differs between processes"
-            return Impurity(f"{cause}; use sorted(...)", stuck)
         return Impurity(
             "a body does something else when it is replayed; it may depend on a clock, on random "
             "numbers or on a variable outside of it; get such values with free_call",
@@ -148,7 +141,7 @@ class Audit:
     def _hash(self, value: object, /) -> int:
         caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         is_for_a_dict = any(frame.f_code.co_name == "__hash__" for frame in _body_frames(caller))
-        if not is_for_a_dict and not has_fixed_hash(value):
+        if not is_for_a_dict and not _has_fixed_hash(value):
             self._forbid(caller, _Offense("calls hash()", "zlib.crc32 or hashlib"))
         return _HASH(value)
 
@@ -161,9 +154,6 @@ class Audit:
                 f"a body {offense.action} at {line_of(frame)}, and another process gets another "
                 f"value; use {offense.way_out}"
             )
-
-    def _set_used(self) -> None:
-        self._set_sites[_site_of(sys._getframe(1))] = None  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
 
 
 class _Offense(NamedTuple):
@@ -181,6 +171,18 @@ def _offense_of(function: Any) -> _Offense | None:
     if owner is _SHARED_GENERATOR or (name == "urandom" and function.__module__ == os.name):
         return _Offense("draws a random value", "free_random or free_uuid")
     return None
+
+
+def _has_fixed_hash(value: Any) -> bool:
+    """Tell whether a value has the same hash in each process."""
+    if isinstance(value, int | float | Decimal | uuid.UUID):
+        return True
+    if isinstance(value, tuple):
+        return all(map(_has_fixed_hash, cast("tuple[object, ...]", value)))
+    cls = class_of(value)
+    if is_dataclass(cls) and cls.__hash__ is not object.__hash__:
+        return all(_has_fixed_hash(getattr(value, it.name)) for it in fields(cls) if it.compare)
+    return False
 
 
 def _is_wrapper(frame: FrameType) -> bool:

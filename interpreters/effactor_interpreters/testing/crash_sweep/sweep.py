@@ -57,10 +57,6 @@ from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
 from effactor_interpreters.testing.crash_sweep.processes import Process, collect_remains
 from effactor_interpreters.testing.crash_sweep.program_execution import ProgramExecution
 from effactor_interpreters.testing.crash_sweep.search import TrialSearch
-from effactor_interpreters.testing.crash_sweep.set_order import (
-    LISTS_READ_SETS_DIRECTLY,
-    can_order_sets,
-)
 from effactor_interpreters.testing.crash_sweep.subject import (
     GivenSignal,
     Release,
@@ -120,8 +116,8 @@ def crash_sweep(
     all that persistent actors have sent is delivered. A run that never ends fails the sweep, so a
     client cancels its schedules.
 
-    The sweep also fails if the body of a program reads a clock, draws a random value, calls
-    `hash()`, or begins steps that depend on the order of a set.
+    The sweep also fails if the body of a program reads a clock, draws a random value, or calls
+    `hash()`. It does not notice steps that depend on the order of a set.
 
     The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
 
@@ -541,10 +537,7 @@ class _SweepFindings:
                 "not tried: the new code, because no run is a call of a function of upgrade=; "
                 "also pass the new version of the program that calls it"
             )
-        if not can_order_sets():
-            yield "not tried: other orders of sets, which this Python does not allow"
-        elif LISTS_READ_SETS_DIRECTLY:
-            yield "not tried: other orders of a set in [*a_set] and extend(a_set), on this Python"
+        yield "not tried: other orders of sets, which another process may have"
         yield "not tried: a crash inside of a plain def function, which has no await"
         yield f"not tried: {other_trials}, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"
