@@ -21,7 +21,7 @@ from effactor import (
     recurs,
 )
 from effactor.actors import ActorContext, CancellationToken
-from effactor.middleware import RateLimitMiddleware, RetryMiddleware, TimingMiddleware
+from effactor.middleware import RateLimitMiddleware, RetryMiddleware
 from effactor.programs import stash
 
 table = Table()
@@ -357,10 +357,9 @@ async def tell_before_a_restart(scene: Scene) -> Step:
     return step
 
 
-@table.row("`ask` through three middlewares", "actors and idempotency keys")
+@table.row("`ask` through two middlewares", "actors and idempotency keys")
 async def ask_through_middlewares(scene: Scene) -> Step:
     middlewares = [
-        TimingMiddleware(keep=scene.size),
         RateLimitMiddleware(1e9),
         RetryMiddleware(recurs(1), key=lambda ctx, _: ctx.id, remember=scene.size),
     ]

@@ -1,16 +1,14 @@
-"""Ready-made middleware: the log, retries with keys, timings, rate limits."""
+"""Ready-made middleware: retries with keys, and rate limits."""
 
 from __future__ import annotations
 
 import asyncio
 import itertools
-import logging
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
 from common import Open
-from worlds import World
 
 from effactor import (
     Actor,
@@ -30,11 +28,6 @@ from effactor import (
 from effactor.actors import CancellationToken
 from effactor.errors import AskCancelled, AskTimeout, MessageDropped, Unhandled
 from effactor.middleware import RateLimitMiddleware, RetryMiddleware
-from effactor.middleware._observing import (
-    LoggingMiddleware,
-    TimingMiddleware,
-    _Counts,  # pyright: ignore[reportPrivateUsage]
-)
 from effactor.programs import stash, unstash_all
 
 if TYPE_CHECKING:
@@ -300,69 +293,13 @@ async def test_a_stream_is_not_remembered(system: ActorSystem) -> None:
 
 
 async def test_a_message_set_aside_is_not_remembered_as_done(system: ActorSystem) -> None:
-    timing = TimingMiddleware()
-    ref = await system.spawn(Shop, "shop", middlewares=[timing, RetryMiddleware(recurs(1))])
+    ref = await system.spawn(Shop, "shop", middlewares=[RetryMiddleware(recurs(1))])
     first = asyncio.ensure_future(ref.ask(Job("a"), options=keyed("k")))
     await asyncio.sleep(1)
     await ref.ask(Open())
     assert await first == "a done"
     assert await ref.ask(Job("a"), options=keyed("k")) == "a done"
     assert names() == ["a", "a"]
-    assert timing.snapshot()["/shop"][Job].count == 2
-
-
-# ---------------------------------------------------------------- timings
-
-
-async def test_durations_are_measured_by_actor_and_type(system: ActorSystem) -> None:
-    timing = TimingMiddleware()
-    one = await system.spawn(Worker, "one", middlewares=[timing])
-    other = await system.spawn(Shop, "other", middlewares=[timing])
-    for seconds in (1, 2, 3, 4, 90):
-        await one.ask(Job(f"{seconds}", seconds))
-    with pytest.raises(ConnectionError):
-        await one.ask(Job("broken", 10, failures=1))
-    await other.ask(Open())
-    before = timing.snapshot()
-    await other.ask(Open())
-    assert set(before) == {"/one", "/other"}
-    jobs = before["/one"][Job]
-    assert jobs.count == 6
-    assert jobs.failed == 1
-    assert jobs.total == pytest.approx(110, abs=1)
-    assert jobs.mean == pytest.approx(110 / 6, abs=0.5)
-    assert jobs.longest == pytest.approx(90, abs=0.5)
-    assert jobs.median == pytest.approx(3, rel=0.06)
-    assert jobs.percentile(99) == jobs.longest
-    assert jobs.percentile(0) == pytest.approx(1, rel=0.06)
-    assert before["/other"][Open].count == 1
-    assert timing.snapshot()["/other"][Open].count == 2
-    timing.reset()
-    assert timing.snapshot() == {}
-
-
-async def test_figures_of_actors_unheard_of_for_long_are_forgotten(system: ActorSystem) -> None:
-    timing = TimingMiddleware(keep=2)
-    refs = [await system.spawn(Worker, name, middlewares=[timing]) for name in "abc"]
-    for n in (0, 1, 0, 2):
-        await refs[n].ask(Job())
-    assert list(timing.snapshot()) == ["/a", "/c"]
-
-
-def test_percentiles_are_exact_to_five_per_cent() -> None:
-    counts: Any = _Counts()
-    durations = [n**3 * 1e-6 for n in range(1000)]
-    for seconds in durations:
-        counts.add(seconds, failed=False)
-    timing = counts.value()
-    for percent in (1, 10, 50, 90, 99, 99.9):
-        exact = durations[int(percent / 100 * 1000) - 1]
-        assert exact <= timing.percentile(percent) <= exact * 1.051
-    assert timing.percentile(0) == 0.0
-    assert timing.percentile(100) == durations[-1]
-    assert len(timing.buckets) < 500
-    with pytest.raises(ValueError, match="percent must be from 0 to 100, got 101"):
-        timing.percentile(101)
 
 
 # ---------------------------------------------------------------- rate limits
@@ -459,77 +396,6 @@ async def test_a_stop_does_not_wait_for_a_turn(system: ActorSystem) -> None:
     assert names() == ["a"]
 
 
-# ---------------------------------------------------------------- the log
-
-
-def test_each_message_is_logged_with_its_outcome(
-    world: World, caplog: pytest.LogCaptureFixture
-) -> None:
-    async def body(system: ActorSystem) -> None:
-        limit = RateLimitMiddleware(1, burst=9, on_excess="drop")
-        ref = await system.spawn(Worker, "w", middlewares=[LoggingMiddleware("shop"), limit])
-        await ref.ask(Job("fine", 0.5), options=SendOptions(correlation_id="order 42"))
-        with pytest.raises(KeyError):
-            await ref.ask(Job("declared", 0, 1, KeyError))
-        with pytest.raises(Unhandled):
-            await ref.ask("what?")
-        token = CancellationToken()
-        asked = asyncio.ensure_future(
-            ref.ask(Job("cancelled", 5), options=SendOptions(cancellation=token))
-        )
-        await asyncio.sleep(1)
-        token.cancel()
-        with pytest.raises(AskCancelled):
-            await asked
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job("broken", failures=1))
-        await ref.stop()
-        await ref.join()
-
-    with caplog.at_level(logging.INFO, "shop"):
-        world.run(body)
-    logged = [each for each in caplog.records if each.name == "shop"]
-    assert [each.levelname for each in logged] == [
-        "INFO",  # starts
-        "INFO",
-        "INFO",  # replied
-        "INFO",
-        "INFO",  # a declared failure is a reply
-        "INFO",
-        "WARNING",  # unhandled
-        "INFO",
-        "WARNING",  # cancelled
-        "INFO",
-        "ERROR",
-        "WARNING",  # restarts
-        "INFO",  # stops
-    ]
-    texts = [each.getMessage() for each in logged]
-    assert texts[0] == "/w starts"
-    assert texts[1].startswith("/w <- ask Job('fine'")
-    assert texts[2].startswith("/w -> 'fine 1' in 0.5")
-    assert "failed with KeyError('declared')" in texts[4]
-    assert "raised ConnectionError('broken')" in texts[10]
-    facts: Any = logged[2]
-    assert facts.effactor["outcome"] == "replied"
-    assert facts.effactor["correlation_id"] == "order 42"
-    assert facts.effactor["seconds"] == pytest.approx(0.5, abs=0.1)
-
-
-def test_the_level_of_the_log_is_ones_own(world: World, caplog: pytest.LogCaptureFixture) -> None:
-    async def body(system: ActorSystem) -> None:
-        quiet = LoggingMiddleware(logging.getLogger("quiet"), level="debug")
-        ref = await system.spawn(Worker, "w", middlewares=[quiet])
-        await ref.ask(Job("fine"))
-        with pytest.raises(ConnectionError):
-            await ref.ask(Job("broken", failures=1))
-
-    with caplog.at_level(logging.INFO, "quiet"):
-        world.run(body)
-    logged = [each for each in caplog.records if each.name == "quiet"]
-    assert [each.levelname for each in logged] == ["ERROR", "WARNING"]
-
-
 # ---------------------------------------------------------------- wrong input
 
 
@@ -545,14 +411,11 @@ def test_the_level_of_the_log_is_ones_own(world: World, caplog: pytest.LogCaptur
             "remember must be a whole number >= 0, got -1",
         ),
         (lambda: RetryMiddleware(recurs(1), remember=1.5), "remember must be a whole number"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: TimingMiddleware(0), "keep must be a whole number >= 1, got 0"),
         (lambda: RateLimitMiddleware(0), "rate must be a finite number of .* > 0, got 0"),
         (lambda: RateLimitMiddleware("5"), "rate must be a number of messages a second"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: RateLimitMiddleware(1, 0), "burst must be a whole number >= 1, got 0"),
         (lambda: RateLimitMiddleware(1, 1.5), "burst must be a whole number >= 1, got 1.5"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: RateLimitMiddleware(1, 1, "queue"), 'on_excess must be "wait" or "drop"'),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: LoggingMiddleware(5), "logger must be a logging.Logger or its name"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: LoggingMiddleware(level="loud"), "level must be a level of logging"),
     ],
 )
 def test_what_makes_no_sense_is_refused_at_once(make: Any, says: str) -> None:

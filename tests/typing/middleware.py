@@ -29,11 +29,8 @@ from effactor import (
 from effactor.actors import CancellationToken, Envelope, Inbox, MiddlewareContext, Next
 from effactor.errors import AskFailed
 from effactor.middleware import (
-    LoggingMiddleware,
     RateLimitMiddleware,
     RetryMiddleware,
-    Timing,
-    TimingMiddleware,
 )
 
 
@@ -71,10 +68,8 @@ async def spawns(system: ActorSystem) -> None:
         Counter,
         mailbox=ThreadedMailbox(100, "drop_oldest"),
         middlewares=[
-            LoggingMiddleware("shop", level="DEBUG"),
             RetryMiddleware(recurs(3), on=OSError, key=lambda ctx, message: ctx.id),
             RateLimitMiddleware(5, burst=2, on_excess="drop"),
-            TimingMiddleware(),
         ],
     )
     assert_type(ref, ActorRef[Inc | Get])
@@ -83,7 +78,6 @@ async def spawns(system: ActorSystem) -> None:
     await system.spawn(Counter, mailbox=MemoryMailbox)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
-assert_type(TimingMiddleware().snapshot(), dict[str, dict[type[Any], Timing]])
 RateLimitMiddleware(5, on_excess="queue")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 RetryMiddleware(3)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
