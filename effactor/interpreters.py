@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
     from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
     from effactor_interpreters.simulation.exploration.replay import replay
     from effactor_interpreters.simulation.scenario.run import Run, simulate
@@ -59,7 +58,6 @@ __all__ = [
     "Run",
     "RunHistory",
     "RunStatus",
-    "SQLiteRegistryStore",
     "Simulation",
     "Stepping",
     "Trace",
@@ -97,7 +95,6 @@ _HOMES = {
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",
     "RunStatus": "effactor_interpreters.durable.engine",
-    "SQLiteRegistryStore": "effactor_interpreters.runtime.virtual.sqlite_store",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.stepping",
     "Trace": "effactor.traces._trace",

@@ -1146,6 +1146,14 @@ async def test_while_a_store_forgets_an_actor_that_failed_to_start_messages_wait
     assert await registry.ask(FailsOnce, "f", "y") == "y"
 
 
+def test_a_store_must_have_all_three_methods() -> None:
+    class Half(RegistryStore):
+        async def put(self, key: str) -> None: ...
+
+    with pytest.raises(TypeError, match="abstract"):
+        Half()  # type: ignore[abstract]  # pyright: ignore[reportAbstractUsage]
+
+
 async def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
     system: ActorSystem, caplog: pytest.LogCaptureFixture
 ) -> None:

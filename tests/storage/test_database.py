@@ -8,13 +8,13 @@ import shutil
 import sqlite3
 import stat
 import threading
+import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
 from effactor_interpreters.storage import sqlite as database_module
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.sqlite_files import FileConnection
@@ -234,12 +234,20 @@ async def test_nothing_is_confirmed_after_a_file_was_deleted_or_replaced(
         await Store(database).load(ADA, [REPLY.id])  # a retry must not find its reply
 
 
-async def test_a_registry_store_notices_that_its_file_was_deleted(file: Path) -> None:
-    with closing(SQLiteRegistryStore(file)) as store:
-        await store.put("a")
-        delete(file)
-        with pytest.raises(StoreFailed, match="was deleted or replaced"):
-            await store.put("b")
+async def test_a_new_file_may_be_locked_by_another_process_that_makes_it(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(sqlite3.connect(file, isolation_level=None)) as other:
+        other.execute("BEGIN EXCLUSIVE")
+
+        def release(_seconds: float) -> None:
+            other.rollback()
+
+        monkeypatch.setattr(time, "sleep", release)
+        database = SqliteDatabase(str(file))
+    await database.transact(insert("a"))
+    await database.close()
+    assert names_in(file) == ["a"]
 
 
 @pytest.mark.usefixtures("_usual_umask")
@@ -247,12 +255,10 @@ async def test_new_files_are_private(file: Path) -> None:
     database = SqliteDatabase(str(file))
     database.own()
     await database.transact(insert("a"))
-    with closing(SQLiteRegistryStore(file.with_name("ids.db"))) as store:
-        await store.put("a")
-        modes = modes_beside(file)
+    modes = modes_beside(file)
     database.disown()
     await database.close()
-    assert len(modes) == 7  # two databases, each with -wal and -shm, and one -owner
+    assert len(modes) == 4  # the database, -wal, -shm and -owner
     assert set(modes.values()) == {0o600}
 
 

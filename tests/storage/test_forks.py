@@ -57,15 +57,6 @@ def test_ownership_ends_with_the_process_although_its_child_lives(file: Path) ->
     assert output_of("crashing_owner", file) == ["owns"]
 
 
-def test_a_registry_store_that_was_only_created_works_in_the_child(file: Path) -> None:
-    assert output_of("unused_registry_store", file) == ["confirmed"]
-    assert rows_in(file, "virtual_actors") == 1
-
-
-def test_a_registry_store_that_was_in_use_refuses_in_the_child(file: Path) -> None:
-    assert output_of("used_registry_store", file) == ["confirmed", "refused", "refused"]
-
-
 def test_a_child_connects_to_postgres_anew_and_the_parent_keeps_its_session(
     postgres_url: str,
 ) -> None:

@@ -12,7 +12,6 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.runtime.virtual.sqlite_store import SQLiteRegistryStore
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.store import ActorCommit, Store, StoredName, StoredReply
@@ -112,22 +111,6 @@ def next_owner(path: str) -> None:
     database = SqliteDatabase(path)
     print("owns" if database.own() else "waits", flush=True)
     database.disown()
-
-
-def unused_registry_store(path: str) -> None:
-    store = SQLiteRegistryStore(path)
-    become_a_daemon(store.close)
-    attempt(store.put("ada"))
-    os._exit(0)
-
-
-def used_registry_store(path: str) -> None:
-    store = SQLiteRegistryStore(path)
-    attempt(store.put("ada"))
-    become_a_daemon(store.close)
-    attempt(store.put("bob"))
-    attempt(store.list_all())
-    store.close()
 
 
 def used_postgres(url: str) -> None:

@@ -1,4 +1,4 @@
-"""The registry through which users reach virtual actors, and its store in SQLite.
+"""The registry through which users reach virtual actors.
 
 Does not belong here: how a virtual actor is started and restarted (that is in
 `actors/activation.py`); the store at Redis (that is in `remote`).
