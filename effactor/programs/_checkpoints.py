@@ -84,7 +84,8 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
         Exception: That of the function. If the step catches it and begins another checkpoint, it is
             stored, and a repetition gets it, too.
         ValueError: If concurrent checkpoints differ only in what a digest lacks, such as a lambda.
-        RuntimeError: In the body of a durable program.
+        RuntimeError: In the body of a durable program, and in a handler on a host that a durable
+            run has asked. The function is not called.
     """
     check_type("checkpoint", "name", name, str, "a string")
     check_callable("checkpoint", "function", function, "a function, not the result of its call")

@@ -25,7 +25,7 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Protocol, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 
 from effactor.errors import Failed, HandlerFailed
 from effactor.programs._exits import Died
@@ -84,10 +84,6 @@ class CheckpointRecords(Protocol):
 
     async def confirm(self) -> None:
         """Return only if a call may begin now."""
-
-    async def make_stuck(self, checkpoint: CheckpointId, reason: str) -> NoReturn:
-        """Leave the step without an outcome. *reason* continues "the checkpoint of the step"."""
-        ...
 
 
 class _Raised(NamedTuple):

@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 from effactor._quoting import quoted
 from effactor.errors import StoreFailed, Undecodable, Unencodable
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
-from effactor_interpreters.runtime.handling.message_keys import check_loop_of
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
 from effactor_interpreters.storage.transactions import as_text
 
@@ -107,7 +106,11 @@ class StepCheckpoints:
 
     async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
         """Return the stored outcome, or None."""
-        check_loop_of(checkpoint, self._loop)
+        if asyncio.get_running_loop() is not self._loop:
+            raise RuntimeError(
+                f"checkpoint: {quoted(checkpoint.name)} is awaited on the event loop of another "
+                "thread; write await checkpoint(name, asyncio.to_thread, function) in an async def"
+            )
         self._stop_if_ended()
         if checkpoint.work not in self._stored:
             listed = await self._retrying(partial(self._table.listed, checkpoint.work))
@@ -147,10 +150,6 @@ class StepCheckpoints:
         self._stop_if_ended()
         await self._retrying(self._table.check_owner)
         self._stop_if_ended()
-
-    async def make_stuck(self, checkpoint: CheckpointId, reason: str) -> NoReturn:
-        """Leave the step without an outcome, and do not perform it again in this process."""
-        self._stop(OutcomeUnstorable(f"{self._described(checkpoint)} {reason}"))
 
     def warn_of_unreached(self) -> None:
         """Tell of stored checkpoints that a step has not come to, although it has succeeded."""

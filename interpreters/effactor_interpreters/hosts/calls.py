@@ -168,13 +168,9 @@ class CallLink:
 
     async def ask(self, name: str, *arguments: object) -> Any:
         """Make a call, and return its value or raise its error."""
-        return self.value_of(await self.result_of(name, *arguments))
-
-    async def result_of(self, name: str, *arguments: object) -> CallResult:
-        """Make a call, and wait for its end."""
         ended: asyncio.Future[CallResult] = self.system.loop.create_future()
         self.call(PendingCall(lambda result: settle(ended, result)), name, *arguments)
-        return await ended
+        return self.value_of(await ended)
 
     def value_of(self, result: CallResult) -> Any:
         """Return the value of a call, or raise its error."""

@@ -1,40 +1,27 @@
-"""Checkpoints of a handler on a host. Their records are at home, with the step that has asked.
-
-The home's call that has brought a message names its records, also when the host passes them on
-with a further ask. Outcomes travel as pickles, and the home encodes them: only it has the original
-classes of a script.
+"""The keys of a handler on a host, and the refusal of its stored checkpoints.
 
 Invariants:
 
 * A placed handler has the keys that it would have at home, on any host and in any worker of a pool.
-* A call begins only if the home has confirmed it, and the link has not ended since.
-* The handler gets an outcome as it was stored. One that cannot travel makes the run stuck.
-* An outcome that has reached the home is stored, also if its host is lost meanwhile.
-* The records end with the home's call. So a task that outlives its handler stores nothing.
+* In a durable step, a checkpoint on a host raises before its call. So does one of an actor that a
+  host asks with an id: none is made without its record.
 
-Rejected: records that last until the host releases them. That would depend on its garbage
-collection, which a simulation cannot repeat.
+Rejected: calling the step's records over the link. Each outcome is then both pickled and encoded,
+and each of the two can fail after the call has had its effect.
 """
 
 from __future__ import annotations
 
-import asyncio
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, NoReturn, TypeAlias, final
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final
 
 from typing_extensions import override
 
-from effactor._quoting import class_of, error_text
-from effactor.programs._exits import Died
+from effactor._quoting import quoted
 from effactor.programs._scopes import KeyedWork, KeyScope, current_scope
-from effactor_interpreters.runtime.handling.message_keys import (
-    check_loop_of,
-    digest_for,
-    receiver_in_keys,
-)
+from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.storage.values import Values
-from effactor_interpreters.storage.values.class_names import origin_of
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
@@ -43,9 +30,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.engine_interface import LinkPacket
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
-RecordsMethod: TypeAlias = Literal["load", "store", "delete", "confirm", "make_stuck"]
-"""A method of `CheckpointRecords` that a host calls at home."""
-
 
 # ---------------------------------------------------------------- keys
 
@@ -53,7 +37,6 @@ RecordsMethod: TypeAlias = Literal["load", "store", "delete", "confirm", "make_s
 class ForwardedScope(NamedTuple):
     """The scope in which a proxy handles a message, and in which its object continues."""
 
-    work_id: str | None  # None if nothing is stored: most such messages never need their digest
     receiver: object
     path: str
     within: str
@@ -64,8 +47,6 @@ class ForwardedScope(NamedTuple):
         subject = [self.receiver, envelope.message]
         digest = partial(digest_for, envelope.cell)
         work = KeyedWork(envelope.id, digest, envelope.checkpoints, lambda: subject)
-        if self.work_id is not None:
-            work.id = self.work_id
         return KeyScope(work, self.path, self.within, counts=self.counts)
 
 
@@ -76,7 +57,6 @@ class ScopeOfProxy:
     def __init__(self, scope: KeyScope, envelope: MessageEnvelope) -> None:
         self._scope = scope
         self.forwarded: ForwardedScope = ForwardedScope(
-            work_id=scope.work.id if scope.is_stored else None,
             receiver=receiver_in_keys(envelope.cell, type(envelope.handled_by.actor)),
             path=scope.path,
             within=scope.within,
@@ -130,87 +110,37 @@ class HomeEncoding(Encoding):
 
 
 @final
-class HomeCheckpoints:
-    """The `CheckpointRecords` of a message on a host. They call those of its step at home.
-
-    Attributes:
-        call: The number of the home's call that has brought the message.
-    """
+class RefusedCheckpoints:
+    """The `CheckpointRecords` of a message of a durable step that has come over a link."""
 
     def __init__(self, answer: Answer) -> None:
-        self.call: int = answer.number
         self._answer = answer
-        self._link = answer.via
-        self._was_refused = False
 
     @property
     def has_ended(self) -> bool:
-        """Whether no more calls may begin, as far as the host knows."""
-        return self._was_refused or self._link.is_lost or self._answer.done()
+        """Whether the message has its reply, or the link has ended."""
+        return self._answer.done()
 
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
-        return encoding_of(self._link.system).values.digest(value)
+        return encoding_of(self._answer.via.system).values.digest(value)
 
-    async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
-        """Return the stored outcome, or None."""
-        check_loop_of(checkpoint, self._link.system.loop)
-        try:
-            outcome: Exit[Any, Any] | None = await self._at_home("load", checkpoint)
-        except TypeError as error:
-            await self.make_stuck(checkpoint, f"cannot be read on its host: {error}")
-        return outcome
+    async def load(self, checkpoint: CheckpointId) -> NoReturn:
+        """Refuse a checkpoint. Each begins with this, so none comes to the methods below."""
+        raise RuntimeError(
+            f"checkpoint: {quoted(checkpoint.name)} cannot be stored, because the durable step has "
+            "reached this handler on a host, or through one; run these actors without a host, or "
+            "make each call a step of its own, in which step_key() is its key"
+        )
 
-    async def store(self, checkpoint: CheckpointId, outcome: Exit[Any, Any]) -> Exit[Any, Any]:
-        """Store an outcome unless there is one; return the one that counts, as it was stored."""
-        sent = _ExactDefect(outcome.defect) if isinstance(outcome, Died) else outcome
-        try:
-            stored: Exit[Any, Any] = await self._at_home("store", checkpoint, sent)
-        except TypeError as error:
-            reason = f"has had its effect, but its outcome cannot leave its host: {error}"
-            await self.make_stuck(checkpoint, reason)
-        return stored
+    async def confirm(self) -> NoReturn:
+        """Is never reached."""
+        raise NotImplementedError
 
-    async def delete(self, checkpoint: CheckpointId) -> None:
-        """Delete an outcome."""
-        await self._at_home("delete", checkpoint)
+    async def store(self, checkpoint: CheckpointId, outcome: Exit[Any, Any]) -> NoReturn:
+        """Is never reached."""
+        raise NotImplementedError
 
-    async def confirm(self) -> None:
-        """Return only if a call may begin now."""
-        await self._at_home("confirm")
-        if self.has_ended:
-            self._refuse()
-
-    async def make_stuck(self, checkpoint: CheckpointId, reason: str) -> NoReturn:
-        """Leave the step without an outcome."""
-        await self._at_home("make_stuck", checkpoint, reason)
-        self._refuse()
-
-    async def _at_home(self, method: RecordsMethod, *arguments: object) -> Any:
-        """Call the records at home. Raise a `TypeError` for a value that cannot travel."""
-        result = await self._link.result_of("checkpoints", self.call, method, *arguments)
-        if result.outcome == "lost" or isinstance(result.value, asyncio.CancelledError):
-            self._refuse()
-        return self._link.value_of(result)
-
-    def _refuse(self) -> NoReturn:
-        self._was_refused = True
-        raise asyncio.CancelledError from None
-
-
-@final
-class _ExactDefect:
-    """Arrives as a `Died`, or not at all: a repetition would not catch another class."""
-
-    def __init__(self, error: BaseException) -> None:
-        self._error = error
-
-    @override
-    def __reduce__(self) -> tuple[object, ...]:
-        return _exact_defect, (self._error, origin_of(class_of(self._error)))
-
-
-def _exact_defect(error: BaseException, original_class: type[BaseException]) -> Died:
-    if not isinstance(error, original_class):
-        raise TypeError(f"{original_class.__name__} has arrived as {error_text(error)}")
-    return Died(error)
+    async def delete(self, checkpoint: CheckpointId) -> NoReturn:
+        """Is never reached."""
+        raise NotImplementedError

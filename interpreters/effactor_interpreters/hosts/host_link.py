@@ -30,13 +30,10 @@ from effactor_interpreters.runtime.topics.part import topics_of
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.actors._supervision import SupervisorStrategy
-    from effactor.programs._scopes import CheckpointRecords
     from effactor.topics._metadata import MessageMetadata
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.hosts.calls import Answer
-    from effactor_interpreters.hosts.checkpoints import RecordsMethod
     from effactor_interpreters.hosts.engine_interface import Hosts, LinkPacket, RunningHost
-    from effactor_interpreters.hosts.messages import ForwardedEnvelope
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
@@ -246,27 +243,6 @@ class ToHost(MessageLink):
     @override
     def owner(self, ref: ActorRef[Any]) -> Cell | None:
         return receiver(self.system, ref)
-
-    @override
-    def records_for(self, answer: Answer, forwarded: ForwardedEnvelope) -> CheckpointRecords | None:
-        return self._records_of(forwarded.records_call)
-
-    def _records_of(self, number: int) -> CheckpointRecords | None:
-        call = self.calls.get(number)
-        return None if call is None or call.envelope is None else call.envelope.checkpoints
-
-    def do_checkpoints(
-        self, answer: Answer, number: int, method: RecordsMethod, *arguments: object
-    ) -> Answer:
-        """Call the records of a message that the host handles; `CancelledError` after their end."""
-        records = self._records_of(number)
-        if records is None:
-            answer.set_exception(asyncio.CancelledError())
-            return answer
-        follow(answer, self.system.loop.create_task(getattr(records, method)(*arguments)))
-        if method == "store":
-            answer.interrupt = None  # its call has had its effect, whatever becomes of the host
-        return answer
 
     def do_fail(self, _answer: Answer, path: str, error: BaseException) -> None:
         """Let the supervisor of a placed actor decide."""

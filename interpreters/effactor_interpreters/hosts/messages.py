@@ -18,7 +18,7 @@ from effactor.actors._ref import ActorRef, binding_of
 from effactor.errors import AskLost
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
-from effactor_interpreters.hosts.checkpoints import HomeCheckpoints
+from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
 from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.finding import missing
 from effactor_interpreters.runtime.asking.streamed_reply import produce
@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 
     from effactor.actors._envelope import MessageKind
     from effactor.actors._ref import HowToStop
-    from effactor.programs._scopes import CheckpointRecords
     from effactor_interpreters.hosts.calls import Answer, CallResult, ItemReceiver, OutletName
     from effactor_interpreters.hosts.checkpoints import ForwardedScope, ScopeOfProxy
     from effactor_interpreters.hosts.watchdog import HostWork
@@ -77,8 +76,7 @@ class ForwardedEnvelope(NamedTuple):
     make_trail: Callable[[RemoteOutlet], MessageTrail] | None
     has_span: bool  # whether a proxy has made the span of its handling
     is_traced: bool
-    has_records: bool  # whether a durable step stores its checkpoints
-    records_call: int  # from a host: the call of the home that has these records
+    is_durable: bool  # whether a durable step would store its checkpoints
     scope: ForwardedScope | None  # if a proxy handles it, and it has a key
 
     def options(self) -> SendOptions:
@@ -102,7 +100,6 @@ def _forwarded(
     sender = envelope.sender_cell
     stream = envelope.stream
     options = envelope.options or SendOptions()
-    records = envelope.checkpoints
     return ForwardedEnvelope(
         kind=envelope.kind,
         chosen_id=envelope.id if envelope.is_from_server else options.id,
@@ -121,8 +118,7 @@ def _forwarded(
         make_trail=make_trail,
         has_span=envelope.is_handled,
         is_traced=system.carrier.tracer is not None,
-        has_records=records is not None,
-        records_call=records.call if isinstance(records, HomeCheckpoints) else 0,
+        is_durable=envelope.checkpoints is not None,
         scope=None if scope is None else scope.forwarded,
     )
 
@@ -204,10 +200,6 @@ class MessageLink(CallLink):
         """Find the actor to which the other end has sent something."""
         raise NotImplementedError
 
-    def records_for(self, answer: Answer, forwarded: ForwardedEnvelope) -> CheckpointRecords | None:
-        """Return the records of a message that has some; None if they have ended."""
-        raise NotImplementedError
-
     def forward(
         self,
         end: Callable[[CallResult], object],
@@ -284,11 +276,7 @@ class MessageLink(CallLink):
         envelope.trail = None  # not that of its sender's cell at this end
         if forwarded.make_trail is not None:
             envelope.trail = forwarded.make_trail(RemoteOutlet(answer, "events", 1, follows=True))
-        envelope.checkpoints = None
-        if forwarded.has_records:
-            envelope.checkpoints = self.records_for(answer, forwarded)
-            if envelope.checkpoints is None:  # its handler must not make its calls unrecorded
-                raise envelope.cancelled_error()
+        envelope.checkpoints = RefusedCheckpoints(answer) if forwarded.is_durable else None
         if forwarded.scope is not None:
             envelope.scope = forwarded.scope.continued(envelope)
             answer.scope = envelope.scope

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-from asyncio import get_running_loop
 from functools import partial
 from typing import TYPE_CHECKING
 
-from effactor._quoting import quoted
 from effactor.programs._scopes import KeyedWork, KeyScope
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
-
-    from effactor.programs._scopes import CheckpointId
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
@@ -48,12 +43,3 @@ def receiver_in_keys(receiver: Cell, actor_class: type) -> object:
 def _receiver_and_message(receiver: Cell, actor_class: type, message: object) -> object:
     """Return what tells a message from others with its id, which may go to several actors."""
     return [receiver_in_keys(receiver, actor_class), message]
-
-
-def check_loop_of(checkpoint: CheckpointId, loop: AbstractEventLoop) -> None:
-    """Refuse a checkpoint that does not run on the event loop of its records."""
-    if get_running_loop() is not loop:
-        raise RuntimeError(
-            f"checkpoint: {quoted(checkpoint.name)} is awaited on the event loop of another "
-            "thread; write await checkpoint(name, asyncio.to_thread, function) in an async def"
-        )
