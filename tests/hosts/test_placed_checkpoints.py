@@ -181,7 +181,7 @@ class FarTeller(Teller, dispatcher=FAR):
     pass
 
 
-@pytest.mark.slow
+@pytest.mark.search
 def test_a_step_that_is_repeated_after_a_crash_has_the_same_key_on_its_host() -> None:
     def has_one_key() -> bool:
         return len(set(BANK.keys)) == 1
@@ -271,7 +271,7 @@ class Scribe(Actor[str]):
         return await checkpoint("pay", Path(message).touch)
 
 
-@pytest.mark.slow
+@pytest.mark.process
 @pytest.mark.parametrize("engine", [ProcessHosts, pytest.param(RayHosts, marks=pytest.mark.ray)])
 async def test_a_real_host_has_the_key_of_the_step_and_refuses_its_checkpoint(
     engine: Any, tmp_path: Path
