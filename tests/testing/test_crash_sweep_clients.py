@@ -320,24 +320,23 @@ def test_the_check_waits_for_the_outbox(*, is_client: bool) -> None:
     assert verdict.ok, str(verdict)
 
 
-class Branch(Account, persistent="branch"):
-    """Passes each debit on to an account of another class."""
-
-
-@program
-def transfer_from_a_branch() -> Do[None, AskFailed]:
-    yield from free_ask(virtual(Branch, "ada"), -30)
-
-
 def test_an_entry_of_the_outbox_without_a_receiver_fails_the_sweep_and_is_named() -> None:
-    # The process that follows a crash has never heard of `Account`.
+    class Ledger(Account, persistent="ledger"):
+        """It is not in `actors=`, and the process that follows a crash cannot import it."""
+
+    class Branch(Account, persistent="branch"):
+        async def on_receive(self, message: int) -> int:
+            await virtual(Ledger, "main").tell(message)
+            return message
+
+    @program
+    def deposit() -> Do[None, AskFailed]:
+        yield from free_ask(virtual(Branch, "ada"), 30)
+
     verdict = crash_sweep(
-        starts(a=transfer_from_a_branch()),
-        programs=[transfer_from_a_branch],
-        actors=[Branch],
-        max_steps=300,
+        starts(a=deposit()), programs=[deposit], actors=[Branch], orders=1, max_steps=300
     )
-    assert "virtual actors account in actors=" in str(failure_of(verdict).error)
+    assert "virtual actors ledger in actors=" in str(failure_of(verdict).error)
 
 
 # ---------------------------------------------------------------- a deployment
