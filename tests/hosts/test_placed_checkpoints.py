@@ -134,12 +134,14 @@ async def keys_of(where: str, dispatcher: str | None) -> list[str]:
     return BANK.keys.copy()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("where", ["pool", "below a generated name", "child"])
 @simulated
 async def test_the_keys_are_those_that_the_actor_has_at_home(where: str) -> None:
     assert await keys_of(where, FAR) == await keys_of(where, None)
 
 
+@pytest.mark.search
 @simulated
 async def test_a_codec_that_cannot_travel_fails_only_checkpoints() -> None:
     BANK.reset(go=pay_two, plain=pay_one)
@@ -170,6 +172,7 @@ async def keys_behind_middleware(dispatcher: str | None) -> list[str]:
     return BANK.keys.copy()
 
 
+@pytest.mark.search
 @simulated
 async def test_the_checkpoints_of_middleware_and_of_the_handler_count_together() -> None:
     keys = await keys_behind_middleware(FAR)
@@ -193,6 +196,7 @@ def test_a_step_that_is_repeated_after_a_crash_has_the_same_key_on_its_host() ->
 # ---------------------------------------------------------------- in a durable step
 
 
+@pytest.mark.search
 @simulated
 async def test_a_checkpoint_of_a_durable_step_is_refused_before_its_call() -> None:
     BANK.reset(go=pay_two)
@@ -203,6 +207,7 @@ async def test_a_checkpoint_of_a_durable_step_is_refused_before_its_call() -> No
     assert BANK.calls == []
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("helper", ["child", "at home", "on another host"])
 @simulated
 async def test_an_ask_from_a_host_passes_the_refusal_on(helper: str) -> None:
@@ -219,6 +224,7 @@ async def test_an_ask_from_a_host_passes_the_refusal_on(helper: str) -> None:
     assert BANK.calls == []
 
 
+@pytest.mark.search
 @simulated
 async def test_a_task_that_outlives_its_handler_may_ask_for_other_work() -> None:
     tasks: list[asyncio.Future[None]] = []
@@ -252,6 +258,7 @@ class InCheckpoint(Middleware):
         return await checkpoint("all", lambda: next_fn(ctx, message))
 
 
+@pytest.mark.search
 @simulated
 async def test_a_persistent_actor_cannot_tell_inside_of_a_checkpoint_of_its_middleware() -> None:
     BANK.reset(go=lambda _: virtual(Book, "b").tell(Note("lost")))
