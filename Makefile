@@ -9,9 +9,10 @@ PYTEST_ARGS ?=
 UV_VERSION := 0.13.15
 UV := .venv/bin/uv
 INSTALL := $(UV) pip install --quiet --python $(VENV) -c constraints.txt -b constraints.txt
-# A file's tests stay together: the blocks of a page build on each other.
-PYTEST := pytest --numprocesses auto --dist loadfile
-# The kinds of tests are in tests/support/kinds.py.
+# tests/support/kinds.py has the kinds of tests, and the groups that stay in one process.
+PYTEST := pytest --numprocesses auto --dist loadgroup
+# Tests of servers often wait, so more processes than cores keep the cores busy.
+WAITING := --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 UNMARKED := -m "not search and not process and not campaign"
 
 # Tools and tests find each other, and the command `effactor`, in the environment.
@@ -29,16 +30,14 @@ help: ## list the targets
 # -- Checks and tests
 
 check: lint setup ## all static checks: style, import rules, types, and the build of the docs
-	$(MAKE) --jobs mypy pyright docs
+	$(MAKE) --jobs mypy pyright verifytypes docs
 
 test: venv ## the tests that need no server and no long search, and the README's examples
 	$(INSTALL) -e . --group test
 	$(PYTEST) tests README.md docs/examples $(UNMARKED) $(PYTEST_ARGS)
 
-# Many of these tests wait for a server, so one more process than cores keeps the cores busy.
 test-marked: setup servers ## the other tests of the gate: searches, servers, processes and the guides
-	$(PYTEST) -n $$(($$(getconf _NPROCESSORS_ONLN) + 1)) tests docs \
-		-m "(search or process) and not campaign" $(PYTEST_ARGS)
+	$(PYTEST) $(WAITING) tests docs -m "(search or process) and not campaign" $(PYTEST_ARGS)
 
 CORE := tests/fibers tests/live tests/simulation tests/testing tests/hosts/test_suite.py \
 	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \
@@ -54,6 +53,9 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 	.ci/other-python $(VERSION) .venv-$(VERSION)
 	$(MAKE) test-core VENV=.venv-$(VERSION)
 
+test-floors: venv servers ## test each extra with the oldest releases that pyproject.toml allows
+	.ci/test-floors $(PYTEST_ARGS)
+
 test-dist: venv ## build the wheel and the sdist, and try each in an empty environment
 	python .ci/distributions.py
 
@@ -61,21 +63,26 @@ lint: venv ## check style, formatting and the import rules
 	$(INSTALL) -e . --group lint
 	ruff check
 	ruff format --check
-	lint-imports
-	lint-imports .ci/inner-layers.toml --no-cache
+	lint-imports --no-logo
+	lint-imports --no-logo .ci/inner-layers.toml --no-cache
 
 format: venv ## rewrite the code in house style
 	$(INSTALL) -e . --group lint
-	ruff check --fix
+	ruff check --fix-only
 	ruff format
+	ruff check
 
 mypy: setup ## check types with mypy
 	mypy
 
-pyright: setup ## check types with pyright, and that all public names have types
+pyright: setup ## check types with pyright
 	pyright
-	pyright --ignoreexternal --verifytypes effactor
-	pyright --ignoreexternal --verifytypes effactor_interpreters
+
+# It lists each module, which would hide the errors of the checks that run beside it.
+verify = report=$$(pyright --ignoreexternal --verifytypes $(1)) || { echo "$$report"; exit 1; }
+verifytypes: setup ## check with pyright that all public names have types
+	@$(call verify,effactor)
+	@$(call verify,effactor_interpreters)
 
 # Sphinx reports a warning only when it reads the page, so a check must read all pages again.
 FRESH := --fresh-env
@@ -123,10 +130,11 @@ campaign-docs: setup servers bench-resolves ## the examples, all pages in a brow
 	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 \
 		$(addprefix demo-,agents streams tickets redis kafka postgres database temporal)
 
-campaign-versions: venv servers ## Python 3.12 to 3.14, and the lowest versions of the dependencies
+campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the dependencies
 	$(MAKE) test-python VERSION=3.12
 	$(MAKE) test-python VERSION=3.13
 	$(MAKE) test-python VERSION=3.14
+	$(MAKE) test-floors
 
 # -- Demos
 

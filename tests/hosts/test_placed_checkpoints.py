@@ -279,7 +279,9 @@ class Scribe(Actor[str]):
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("engine", [ProcessHosts, pytest.param(RayHosts, marks=pytest.mark.ray)])
+@pytest.mark.parametrize(
+    "engine", [ProcessHosts, pytest.param(RayHosts, marks=[pytest.mark.campaign, pytest.mark.ray])]
+)
 async def test_a_real_host_has_the_key_of_the_step_and_refuses_its_checkpoint(
     engine: Any, tmp_path: Path
 ) -> None:

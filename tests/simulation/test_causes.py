@@ -252,7 +252,7 @@ def test_a_start_is_drawn_as_a_start() -> None:
     assert "None" not in failure.trace.to_text()
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_endless_recursion_is_called_that() -> None:
     def walk(n: int) -> int:
         return step(n)

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -> None:
     results = measured(range(26), seeds=1, limit=150, strategy="pos")
     assert len(results) >= 12
@@ -43,7 +43,7 @@ def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -
     assert share(results) >= 0.9  # of so few; 0.7 without reordering and without a search
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_changes_that_mean_nothing_are_undone() -> None:
     # All philosophers have their first fork: in which order they took it does not matter, and
     # what happened between can as well come when it does by default.
@@ -227,7 +227,7 @@ def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_tak
                 assert setup.repeat(Retracing(script, "places")).ok
 
 
-@pytest.mark.search
+@pytest.mark.campaign
 def test_shrinking_counts_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = [0]
 
