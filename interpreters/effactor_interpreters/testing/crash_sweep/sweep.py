@@ -34,7 +34,6 @@ from effactor.programs._structure import function_name, is_program
 from effactor.traces._steps import steps_of
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.sql.snapshots import JournalSnapshot
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -58,10 +57,6 @@ from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
 from effactor_interpreters.testing.crash_sweep.processes import Process, collect_remains
 from effactor_interpreters.testing.crash_sweep.program_execution import ProgramExecution
 from effactor_interpreters.testing.crash_sweep.search import TrialSearch
-from effactor_interpreters.testing.crash_sweep.set_order import (
-    LISTS_READ_SETS_DIRECTLY,
-    can_order_sets,
-)
 from effactor_interpreters.testing.crash_sweep.subject import (
     GivenSignal,
     Release,
@@ -92,7 +87,6 @@ def crash_sweep(
     on_start: Callable[[ActorSystem], object] | None = None,
     orders: int | None = None,
     crashes: int | None = None,
-    journal: str | None = None,
     max_downtime: Duration = math.inf,
     late_signals: bool = True,
     cancel: bool = True,
@@ -122,8 +116,8 @@ def crash_sweep(
     all that persistent actors have sent is delivered. A run that never ends fails the sweep, so a
     client cancels its schedules.
 
-    The sweep also fails if the body of a program reads a clock, draws a random value, calls
-    `hash()`, or begins steps that depend on the order of a set.
+    The sweep also fails if the body of a program reads a clock, draws a random value, or calls
+    `hash()`. It does not notice steps that depend on the order of a set.
 
     The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
 
@@ -154,8 +148,6 @@ def crash_sweep(
         orders: For a client, the number of orders of events to try; by default 10.
         crashes: For a client, the most crashes of one trial; by default 1. The places of the later
             ones are drawn.
-        journal: For a client, the runs and actors with which each trial begins, from
-            `Durable.snapshot`. The clock begins at the time of the snapshot.
         max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
         late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists.
         cancel: Whether the run may be cancelled; *check* then gets `Interrupted()`. It is first
@@ -174,8 +166,8 @@ def crash_sweep(
 
     Raises:
         BadToken: If *token* is not from a sweep, or the run ends before its crash or cancellation.
-        ValueError: If *upgrade* replaces no program, if *journal* is no snapshot, or if an option
-            is only for a client, or only for one program.
+        ValueError: If *upgrade* replaces no program, or if an option is only for a client, or only
+            for one program.
     """
     checker: Any = (lambda: check) if is_program(check) else check
     for name, function in {"check": checker, "setup": setup, "on_start": on_start}.items():
@@ -200,7 +192,7 @@ def crash_sweep(
         _refuse({"cancel": not cancel}, "one program", "only the client cancels its runs")
         release = Release(None, programs)
     else:
-        options = {"orders": orders, "crashes": crashes, "journal": journal}
+        options = {"orders": orders, "crashes": crashes}
         is_given = {name: value is not None for name, value in options.items()}
         _refuse(is_given, "a client", "pass `async def scenario(durable)`, which starts the run")
         release = release_of(cast("Program[Any, Any, Any]", program), programs)
@@ -208,8 +200,6 @@ def crash_sweep(
     crashes = _CRASHES if crashes is None else crashes
     check_count(SWEEP, "orders", orders)
     count(SWEEP, "crashes", crashes, 0)
-    check_type(SWEEP, "journal", journal, str | None, "the text of `await durable.snapshot(ids)`")
-    snapshot = None if journal is None else JournalSnapshot.loads(SWEEP, journal)
     subject = Subject(
         release=release,
         upgrade=release.upgraded(upgrade) if upgrade else None,
@@ -223,11 +213,11 @@ def crash_sweep(
         max_steps=max_steps,
     )
     client = cast("Client", program) if is_client else None
-    observe = partial(_observe, subject, client, snapshot)
+    observe = partial(_observe, subject, client)
     with _sweeping() as cleanup:
         findings = _SweepFindings(subject, observe, needs_travel=temporal)
         if client is not None:
-            clients = _ClientSweep(subject, cleanup, findings, client, snapshot)
+            clients = _ClientSweep(subject, cleanup, findings, client)
             if token is not None:
                 return clients.replay(token)
             return clients.search(seed, orders, crashes, max_downtime)
@@ -251,9 +241,7 @@ def _sweeping() -> Generator[ExitStack]:
         yield cleanup
 
 
-def _observe(
-    subject: Subject, client: Client | None, journal: JournalSnapshot | None, token: str
-) -> ObservedRun:
+def _observe(subject: Subject, client: Client | None, token: str) -> ObservedRun:
     """Run the trial of a token again, for the page of its failure."""
     with _sweeping() as cleanup:
         execution: Execution
@@ -261,7 +249,7 @@ def _observe(
             execution = ProgramExecution(subject, Trial.from_token(token), cleanup)
         else:
             trial = ClientTrial.from_token(token)
-            execution = ClientExecution(subject, trial, cleanup, client=client, journal=journal)
+            execution = ClientExecution(subject, trial, cleanup, client=client)
         with StepObserver() as observer:
             execution.run()
         assert execution.last_run is not None
@@ -404,17 +392,10 @@ class _ClientSweep:
     """The trials of a client."""
 
     def __init__(
-        self,
-        subject: Subject,
-        dead: ExitStack,
-        findings: _SweepFindings,
-        client: Client,
-        journal: JournalSnapshot | None,
+        self, subject: Subject, dead: ExitStack, findings: _SweepFindings, client: Client
     ) -> None:
         self._findings = findings
-        self._execution_of = partial(
-            ClientExecution, subject, dead=dead, client=client, journal=journal
-        )
+        self._execution_of = partial(ClientExecution, subject, dead=dead, client=client)
 
     def replay(self, token: str) -> Verdict:
         """Run the trial of a token."""
@@ -556,10 +537,7 @@ class _SweepFindings:
                 "not tried: the new code, because no run is a call of a function of upgrade=; "
                 "also pass the new version of the program that calls it"
             )
-        if not can_order_sets():
-            yield "not tried: other orders of sets, which this Python does not allow"
-        elif LISTS_READ_SETS_DIRECTLY:
-            yield "not tried: other orders of a set in [*a_set] and extend(a_set), on this Python"
+        yield "not tried: other orders of sets, which another process may have"
         yield "not tried: a crash inside of a plain def function, which has no await"
         yield f"not tried: {other_trials}, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"
