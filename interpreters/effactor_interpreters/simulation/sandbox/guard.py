@@ -35,7 +35,7 @@ from effactor_interpreters.fibers.source_lines import (
     is_users,
     line_of,
 )
-from effactor_interpreters.simulation.sandbox import time_and_random
+from effactor_interpreters.simulation.sandbox import discarded, time_and_random
 from effactor_interpreters.simulation.sandbox.asyncio_internals import (
     check_asyncio,
     patch_locks,
@@ -223,6 +223,7 @@ def _install(patches: Patches) -> None:
     from effactor_interpreters.simulation.sandbox.threads import locks, pools
 
     install_proxies(patches)
+    discarded.install(patches)
     time_and_random.install(patches)
     patch_locks(patches)
     patches.put(sys.modules["_weakrefset"], "set", StableSet)
