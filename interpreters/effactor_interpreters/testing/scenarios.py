@@ -63,6 +63,9 @@ def set_up_shared(item: Internals) -> None:
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
     item.__dict__.setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
+    if isinstance(item, TestCaseFunction) and pytest.version_tuple < (8, 2):
+        # These releases call `setUpClass` through an instance, which their own set-up would make.
+        vars(item)["_testcase"] = cast("Internals", item).cls(item.name)
     # The temporary folder is emptied for each schedule instead, to have the same name always.
     anew = set(made_anew(item)) - {"tmp_path"}
     for name in [name for name in item.fixturenames if name not in anew]:
@@ -178,7 +181,11 @@ def renew(item: Internals) -> None:
         if hasattr(item, "_getinstance"):  # before pytest 8.2, only `_obj` holds the instance
             item._instance = item._getinstance()
         item._obj = None
+    tmp_path = item._request._fixture_defs.get("tmp_path")
     item._initrequest()
+    if tmp_path is not None:
+        # All schedules share it. If the new request looked it up, pytest 8.0 would end it early.
+        item._request._fixture_defs["tmp_path"] = tmp_path
 
 
 @contextmanager
