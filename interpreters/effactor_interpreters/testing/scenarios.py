@@ -63,9 +63,9 @@ def set_up_shared(item: Internals) -> None:
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
     item.__dict__.setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
-    if isinstance(item, TestCaseFunction) and pytest.version_tuple < (8, 2):
-        # These releases call `setUpClass` through an instance, which their own set-up would make.
-        vars(item)["_testcase"] = cast("Internals", item).cls(item.name)
+    if pytest.version_tuple < (8, 2) and hasattr(item, "_testcase"):
+        # These releases call unittest's `setUpClass` through an instance, which `setup` would make.
+        item._testcase = item.cls(item.name)
     # The temporary folder is emptied for each schedule instead, to have the same name always.
     anew = set(made_anew(item)) - {"tmp_path"}
     for name in [name for name in item.fixturenames if name not in anew]:
