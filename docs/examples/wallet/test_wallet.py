@@ -5,14 +5,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import httpx
-import pytest
 from sqlalchemy import delete, insert
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from effactor.interpreters import Verdict, explore
 from wallet import Base, Wallet, app
-
-pytestmark = pytest.mark.search
 
 
 async def reset() -> None:
