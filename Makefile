@@ -108,7 +108,7 @@ campaign: ## all parts; each takes at most ten minutes
 		$(addprefix campaign-,simulation sql temporal streams hosts docs versions)
 
 campaign-simulation: setup servers ## programs, actors, agents and the simulator
-	$(call campaign,simulation,2)
+	$(call campaign,simulation,1)
 
 campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
 	$(call campaign,sql,2)

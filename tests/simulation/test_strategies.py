@@ -187,6 +187,14 @@ def test_dpor_misses_nothing_that_it_once_did(seed: int) -> None:
 
 
 @pytest.mark.search
+@pytest.mark.xfail(reason="dpor finds 6 of the 8 outcomes; the cause is not known", strict=True)
+def test_dpor_misses_nothing_in_the_tasks_that_the_campaign_has_found() -> None:
+    comparison = Comparison(limit=200, clients=2, kind="tasks")
+    comparison.compare(13_426_163)
+    assert comparison.wrong == []
+
+
+@pytest.mark.search
 def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
     """The exhaustive search takes 10,296 runs for these nine."""
     outcomes: set[str] = set()
