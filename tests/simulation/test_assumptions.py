@@ -102,6 +102,13 @@ def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
         assert (run.error, run.value, run.recorded.widths) == (None, expected, []), seed
 
 
+@pytest.mark.xfail(reason="the run has one choice; the cause is not known", strict=True)
+def test_the_order_of_asyncio_leaves_no_choice_in_the_tasks_that_the_campaign_has_found() -> None:
+    seed = 13_426_181
+    run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
+    assert run.recorded.widths == []
+
+
 async def first_in_first_out() -> None:
     queue = asyncio.Queue[str]()
     await asyncio.gather(queue.put("first"), queue.put("second"))
