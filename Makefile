@@ -103,7 +103,7 @@ SEED := $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
 campaign = EFFACTOR_SEED=$(SEED) EFFACTOR_SCHEDULES=$(2) $(PYTEST) tests docs \
 	--part=$(1) --hypothesis-seed=$(SEED) $(PYTEST_ARGS)
 
-campaign: ## all parts; each takes at most ten minutes
+campaign: ## all parts; the aim for each is ten minutes
 	$(MAKE) --keep-going SEED=$(SEED) \
 		$(addprefix campaign-,simulation sql temporal streams hosts docs versions)
 

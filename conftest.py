@@ -78,7 +78,7 @@ collect_ignore = [] if find_spec("pydantic_ai") else ["tests/durable_agents"]
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 
-# By default the collector runs after each 700 new objects, which takes a fifth of the tests' time.
+# By default the collector runs after each 700 new objects, which slows the simulator down.
 gc.set_threshold(50_000)
 
 # A deadline reads the wall clock: on a busy machine it fails a test that is right. Only a campaign
