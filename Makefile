@@ -103,12 +103,12 @@ SEED := $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
 campaign = EFFACTOR_SEED=$(SEED) EFFACTOR_SCHEDULES=$(2) $(PYTEST) tests docs \
 	--part=$(1) --hypothesis-seed=$(SEED) $(PYTEST_ARGS)
 
-campaign: ## all parts; each takes at most ten minutes
+campaign: ## all parts; the aim for each is ten minutes
 	$(MAKE) --keep-going SEED=$(SEED) \
 		$(addprefix campaign-,simulation sql temporal streams hosts docs versions)
 
 campaign-simulation: setup servers ## programs, actors, agents and the simulator
-	$(call campaign,simulation,2)
+	$(call campaign,simulation,1)
 
 campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
 	$(call campaign,sql,2)

@@ -58,6 +58,9 @@ def set_up_shared(item: Internals) -> None:
     if not plugins.has_plugin("effactor-async-fixtures"):
         plugins.register(AsyncFixtures(), "effactor-async-fixtures")
     item.__dict__.setdefault("_explicit_tearDown", None)  # pytest has it for tests of unittest
+    if pytest.version_tuple < (8, 2) and hasattr(item, "_testcase"):
+        # These releases call unittest's `setUpClass` through an instance, which `setup` would make.
+        item._testcase = item.cls(item.name)
     # The temporary folder is emptied for each schedule instead, to have the same name always.
     anew = set(made_anew(item)) - {"tmp_path"}
     for name in [name for name in item.fixturenames if name not in anew]:
@@ -131,7 +134,11 @@ def _renew(item: Internals) -> None:
         if hasattr(item, "_getinstance"):  # before pytest 8.2, only `_obj` holds the instance
             item._instance = item._getinstance()
         item._obj = None
+    tmp_path = item._request._fixture_defs.get("tmp_path")
     item._initrequest()
+    if tmp_path is not None:
+        # All schedules share it. If the new request looked it up, pytest 8.0 would end it early.
+        item._request._fixture_defs["tmp_path"] = tmp_path
 
 
 @contextmanager
