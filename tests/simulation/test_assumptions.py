@@ -93,20 +93,21 @@ async def mixed(seed: int) -> list[str]:
     return log[:]
 
 
+async def is_mixed_as(seed: int, expected: list[str]) -> None:
+    assert await mixed(seed) == expected
+
+
 @pytest.mark.search
 def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
-    for seed in seeds(60):
+    for seed in (*seeds(60), 13_426_181):
         with asyncio.Runner(loop_factory=SleeplessLoop) as runner:
             expected = runner.run(mixed(seed))
-        run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
+        run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=0)
         assert (run.error, run.value, run.recorded.widths) == (None, expected, []), seed
-
-
-@pytest.mark.xfail(reason="the run has one choice; the cause is not known", strict=True)
-def test_the_order_of_asyncio_leaves_no_choice_in_the_tasks_that_the_campaign_has_found() -> None:
-    seed = 13_426_181
-    run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
-    assert run.recorded.widths == []
+        # With delays there can be a choice, as for the last seed: many timers that are due at once
+        # move the clock by a nanosecond, and a timer that is so near may overtake a ready task.
+        first = explore(partial(is_mixed_as, seed, expected), 1, order="asyncio", max_delay=1)
+        assert first.ok, seed
 
 
 async def first_in_first_out() -> None:

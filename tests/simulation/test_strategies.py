@@ -187,11 +187,10 @@ def test_dpor_misses_nothing_that_it_once_did(seed: int) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.xfail(reason="dpor finds 6 of the 8 outcomes; the cause is not known", strict=True)
-def test_dpor_misses_nothing_in_the_tasks_that_the_campaign_has_found() -> None:
+def test_dpor_lets_a_timer_overtake_a_message_that_came_while_a_task_was_ready() -> None:
     comparison = Comparison(limit=200, clients=2, kind="tasks")
     comparison.compare(13_426_163)
-    assert comparison.wrong == []
+    assert (comparison.programs, comparison.wrong) == (1, [])
 
 
 @pytest.mark.search

@@ -130,6 +130,8 @@ class RunStep:
         was_idle: Whether its target did nothing when it happened.
         obstacles: What may have stood in its way: its target, if that was busy; timers with
             earlier deadlines; or the programs that the scenario waits for.
+        is_timer: Whether it is a timer that fires.
+        ready_tasks: The wake-ups among `enabled`. Until they have happened, they hold timers back.
         ahead: How many timers had to fire before it although something else could happen: each
             set because of the one before.
         segment: How often the scenario had waited for all to be quiet before.
@@ -148,6 +150,8 @@ class RunStep:
     needs_idle: bool = False
     was_idle: bool = False
     is_chosen: bool = True
+    is_timer: bool = False
+    ready_tasks: tuple[Object, ...] = ()
     ahead: int = 0
 
 

@@ -192,8 +192,11 @@ class HappensBefore:
                 later.needs_idle and earlier.target == later.target and not earlier.was_idle
             )
         # Something stood in its way: did what does not depend on *earlier* remove it?
+        obstacles = later.obstacles
+        if later.is_timer:
+            obstacles += earlier.ready_tasks  # virtual time stands still while a task is ready
         removers = 0
-        for obstacle in later.obstacles:
+        for obstacle in obstacles:
             removers |= self._writers.get(obstacle, 0)
         removers &= _up_to(length) & ~_up_to(index)
         if later.enabled:  # the last of them let it happen, with all that this one depends on
