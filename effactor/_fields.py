@@ -12,7 +12,7 @@ import effactor.programs._structure as structure
 from effactor._declared import declared_fields, pydantic_extras
 from effactor._quoting import class_of, names_in_repr, repr_fields
 from effactor.actors._ref import ActorRef
-from effactor.programs._timers import Timer
+from effactor.actors._timers import Timer
 
 _ABSENT = object()
 

@@ -16,6 +16,13 @@ from typing import Final
 
 _DOTTED_NAME_IN_EFFACTOR: Final = re.compile(r"\b(effactor(?:_interpreters)?(?:\.\w+)+)\.(\w+)")
 
+_EXPORTED_BY: Final = {
+    "effactor.actors._task": "effactor.agents",
+    "effactor.actors._task_events": "effactor.agents",
+    "effactor.flow._mixture_steps": "effactor.moa",
+}
+"""The modules whose public names are not in their own package, because a lower layer needs them."""
+
 
 def module_of(definition: type[object] | Callable[..., object]) -> str:
     """Return the module by which other processes and later versions import a class or function."""
@@ -63,7 +70,7 @@ def _exporting_module(module: str, name: str) -> str:
     if module.startswith("effactor_interpreters"):
         public_package = "effactor.interpreters"
     else:
-        public_package = module.partition("._")[0]
+        public_package = _EXPORTED_BY.get(module, module.partition("._")[0])
     for candidate in ("effactor", public_package):
         exporter = import_module(candidate)
         if name not in getattr(exporter, "__all__", ()):

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.pages.history import RunHistory
     from effactor_interpreters.durable.pages.mounting import ui
-    from effactor_interpreters.fibers.stepping import Request, Stepping, step
+    from effactor_interpreters.fibers.own_interpreters import Request, Stepping, step
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.hosts.processes import ProcessHosts
     from effactor_interpreters.hosts.ray import RayHosts
@@ -91,12 +91,12 @@ _HOMES = {
     "RedisMailbox": "effactor_interpreters.remote.mailbox",
     "RedisModel": "effactor_interpreters.brokers.redis.model",
     "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
-    "Request": "effactor_interpreters.fibers.stepping",
+    "Request": "effactor_interpreters.fibers.own_interpreters",
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",
     "RunStatus": "effactor_interpreters.durable.engine",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
-    "Stepping": "effactor_interpreters.fibers.stepping",
+    "Stepping": "effactor_interpreters.fibers.own_interpreters",
     "Trace": "effactor.traces._trace",
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
@@ -107,7 +107,7 @@ _HOMES = {
     "replay": "effactor_interpreters.simulation.exploration.replay",
     "run_free": "effactor_interpreters.fibers.synchronous",
     "simulate": "effactor_interpreters.simulation.scenario.run",
-    "step": "effactor_interpreters.fibers.stepping",
+    "step": "effactor_interpreters.fibers.own_interpreters",
     "trace_messages": "effactor_interpreters.runtime.system.tracing",
     "ui": "effactor_interpreters.durable.pages.mounting",
 }

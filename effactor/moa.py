@@ -10,20 +10,20 @@ Capabilities", 2024. A layer is a flow.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, final, overload
+from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, overload
 
 from effactor._arguments import Duration, check_type, count, seconds
 from effactor._lazy import public_names
 from effactor._quoting import quoted
+from effactor._typevars import In, Out, R, T
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import ShutdownMode, When
+from effactor.actors._task import Assignment
 from effactor.agents._run import AgentRun
 from effactor.agents._system import AgentSystem, RunOptions
-from effactor.agents._task import Assignment
 from effactor.flow._constructors import agent, at_least, pure
 from effactor.flow._flow import Flow, is_flow
-from effactor.programs._typevars import In, Out, R, T
+from effactor.flow._mixture_steps import Directed, LayerOutput, directed, output, result
 
 __all__ = ["Directed", "LayerOutput", "MoASystem", "moa_layer", "moa_tree"]
 
@@ -33,35 +33,6 @@ if not TYPE_CHECKING:
 
 Member: TypeAlias = Callable[[], Actor[Any]] | Flow[Any, Any]
 """A proposer or aggregator: an agent class, or a flow, such as another mixture."""
-
-
-# Not slots: in Python 3.11 `LayerOutput[int](...)` fails for frozen generics with slots.
-@final
-@dataclass(frozen=True)
-class LayerOutput(Generic[T]):
-    """The output of an aggregator that has a directive for the next layer.
-
-    Attributes:
-        result: The layer's result.
-        directive: An instruction for the next layer's proposers, or None.
-    """
-
-    result: T
-    directive: Any = None
-
-
-@final
-@dataclass(frozen=True)
-class Directed(Generic[T]):
-    """The input of proposers if the layer before returned a directive.
-
-    Attributes:
-        input: The input.
-        directive: The directive.
-    """
-
-    input: T
-    directive: Any
 
 
 if TYPE_CHECKING:
@@ -152,29 +123,6 @@ def moa_tree(layers: Iterable[Flow[Any, Any]]) -> Flow[Any, Any]:
     for layer in flows[1:]:
         tree = tree.flat_map(layer)
     return tree.map(result)
-
-
-# Written flows name these three, so every `Registry` contains them. Their annotations are `Any`,
-# because `effactor.flow.check` reads them, and they must fit every other step.
-
-
-def directed(given: Any) -> Any:
-    """Convert the output of the previous layer to the input of the proposers."""
-    if not isinstance(given, LayerOutput):
-        return given
-    if given.directive is None:
-        return given.result
-    return Directed(given.result, given.directive)
-
-
-def output(answer: Any) -> LayerOutput[Any]:
-    """Convert the result of an aggregator to a layer's output."""
-    return answer if isinstance(answer, LayerOutput) else LayerOutput(answer)
-
-
-def result(answer: Any) -> Any:
-    """Return the result of the last layer."""
-    return answer.result if isinstance(answer, LayerOutput) else answer
 
 
 def _listed(what: str, given: Iterable[T]) -> list[T]:

@@ -20,9 +20,9 @@ from effactor import (
     program,
     pure,
 )
+from effactor.actors import stash, unstash_all
 from effactor.errors import AskFailed, AskTimeout
 from effactor.interpreters import Simulation
-from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- accounts that ask each other
 

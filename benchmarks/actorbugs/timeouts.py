@@ -21,10 +21,9 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import Cancellable
+from effactor.actors import Cancellable, stash, unstash_all
 from effactor.errors import AskFailed
 from effactor.interpreters import Simulation
-from effactor.programs import stash, unstash_all
 
 # ---------------------------------------------------------------- a late reply
 

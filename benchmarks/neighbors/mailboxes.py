@@ -20,9 +20,8 @@ from effactor import (
     pool,
     recurs,
 )
-from effactor.actors import ActorContext, CancellationToken
+from effactor.actors import ActorContext, CancellationToken, stash
 from effactor.middleware import RateLimitMiddleware, RetryMiddleware
-from effactor.programs import stash
 
 table = Table()
 

@@ -25,14 +25,9 @@ from effactor import (
     scoped,
     traverse,
 )
+from effactor.actors import free_ask_stream, schedule_once
 from effactor.coordination import Deferred, Queue, Semaphore
-from effactor.programs import (
-    acquire_release,
-    first_success,
-    free_ask_stream,
-    never,
-    schedule_once,
-)
+from effactor.programs import acquire_release, first_success, never
 from effactor.streams import received, stream_of
 from effactor.topics import Subscription, free_publish, topic
 

@@ -18,8 +18,9 @@ from typing import (
 
 from typing_extensions import TypeVar, Unpack, override
 
+from effactor import _defaults
 from effactor._arguments import Duration, check_type
-from effactor._lazy import lazy_module
+from effactor._typevars import A, E, In, M, Out, R
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._context import Orchestration, Scheduling
@@ -28,17 +29,14 @@ from effactor.actors._mailboxes import Mailbox
 from effactor.actors._message import Message, Query
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
+from effactor.actors._subscribed import SubscriptionLike, TopicLike
 from effactor.actors._supervision import StopMode, StopPolicy, SupervisorStrategy
 from effactor.programs._operation import is_name
 from effactor.programs._program import Program
-from effactor.programs._typevars import A, E, In, M, Out, R
 
 if TYPE_CHECKING:
-    from effactor import topics
     from effactor.actors._context import AnAgent
-    from effactor.agents._task import Task, TaskResult
-else:
-    topics = lazy_module("effactor.topics")
+    from effactor.actors._task import Task, TaskResult
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
@@ -121,13 +119,13 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         ...
 
     def become(self, *handlers: Callable[[Any], Any]) -> None:
-        """Replace this actor's handlers, from the next message on; see `effactor.programs.become`.
+        """Replace this actor's handlers, from the next message on; see `effactor.actors.become`.
 
         Args:
             handlers: Functions of one message, usually bound methods such as `self.locked`.
 
         Raises:
-            TypeError: As `effactor.programs.become` does.
+            TypeError: As `effactor.actors.become` does.
             RuntimeError: If no handler of this actor is running, or one of *handlers* is
                 a method of another actor.
         """
@@ -145,7 +143,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """Return all stashed messages to the front of the mailbox.
 
         Returns:
-            The number of these messages; see `effactor.programs.unstash_all`.
+            The number of these messages; see `effactor.actors.unstash_all`.
 
         Raises:
             RuntimeError: If no handler of this actor is running.
@@ -306,9 +304,7 @@ class Actor(Generic[M_contra]):
         Raises:
             RuntimeError: If the instance was started before, or no event loop is running.
         """
-        from effactor_interpreters.runtime.system.private_system import start
-
-        return start(self, name, props("start", options))
+        return _defaults.start_in_private_system(self, name, props("start", options))
 
     @overload
     def ask(
@@ -447,7 +443,7 @@ class Actor(Generic[M_contra]):
             error: The exception that caused the restart, as for `on_pre_restart`.
         """
 
-    def subscriptions(self) -> Iterable[topics.Topic[Any] | topics.Subscription[Any]]:
+    def subscriptions(self) -> Iterable[TopicLike[Any] | SubscriptionLike]:
         """Return the topics to which this actor subscribes when it starts.
 
         The runtime calls it once, before `on_started`. A restart keeps the subscriptions. For one

@@ -24,7 +24,7 @@ from effactor.actors._spawn_options import DEFAULT
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from effactor.topics._topic import Topic
+    from effactor.actors._subscribed import TopicLike
 
 
 Method = Callable[..., Any]
@@ -156,7 +156,7 @@ class Behavior:
             or is_persistent
             or getattr(cls, "__effactor_props__", DEFAULT) is not DEFAULT
         )
-        self.topics: tuple[Topic[Any], ...] = topics_of(cls)
+        self.topics: tuple[TopicLike[Any], ...] = topics_of(cls)
         self.subscribes: bool = bool(self.topics) or _overridden(cls, "subscriptions") is not None
         self.is_simple: bool = (
             not self.has_started

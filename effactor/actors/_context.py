@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 from typing_extensions import TypeVar, Unpack
 
 from effactor._arguments import Duration
+from effactor._typevars import In, M, Out, R, T
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._message import Message, Query
 from effactor.actors._ref import ActorRef, ReplyIterator
-from effactor.programs._typevars import In, M, Out, R, T
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Target
-    from effactor.agents._events import StreamItem
-    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor.actors._task import Assignment, Task, TaskResult
+    from effactor.actors._task_events import StreamItem
 
 In2 = TypeVar("In2")
 M2 = TypeVar("M2")

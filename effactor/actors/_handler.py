@@ -7,13 +7,13 @@ import types
 import typing
 from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, Never, Protocol, overload
+from typing import Any, Final, Never, Protocol, overload
 
 from typing_extensions import TypeVar
 
 from effactor._arguments import check_type
-from effactor._lazy import lazy_module
 from effactor._quoting import quoted
+from effactor._typevars import E, M, R, T
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,
@@ -22,14 +22,8 @@ from effactor.actors._annotations import (
     signature,
 )
 from effactor.actors._message import HandledMessage, check_priority
+from effactor.actors._subscribed import TopicLike
 from effactor.programs._program import Program
-from effactor.programs._typevars import E, M, R, T
-
-if TYPE_CHECKING:
-    from effactor import topics
-else:
-    topics = lazy_module("effactor.topics")
-
 
 Fn = TypeVar("Fn", bound=Callable[..., Any])
 S = TypeVar("S")
@@ -55,7 +49,7 @@ class HandlerMark:
     named: type[Any] | None = None
     when: Callable[..., Any] | None = None
     priority: int | None = None
-    topic: topics.Topic[Any] | None = None
+    topic: TopicLike[Any] | None = None
 
     def priority_of(self, message_type: type[Any]) -> int | None:
         """Return the priority that is stated for one of its types, or None."""
@@ -107,7 +101,7 @@ def handler(
 @overload
 def handler(
     *,
-    topic: topics.Topic[M],
+    topic: TopicLike[M],
     when: Callable[[Any, M], bool] | None = None,
     priority: int | None = None,
 ) -> PlainHandlerOf[M]: ...
@@ -123,7 +117,7 @@ def handler(
     *,
     when: Callable[[Any, Any], bool] | None = None,
     priority: int | None = None,
-    topic: topics.Topic[Any] | None = None,
+    topic: TopicLike[Any] | None = None,
 ) -> Any:
     """Mark a method as the handler of a message type.
 
@@ -269,7 +263,7 @@ def _messages(where: str, cls: type[Any], function: Any, mark: HandlerMark) -> M
     )
 
 
-def topics_of(cls: type[Any]) -> tuple[topics.Topic[Any], ...]:
+def topics_of(cls: type[Any]) -> tuple[TopicLike[Any], ...]:
     """List the topics that the handlers of a class name, those of its bases first."""
     marks: dict[str, HandlerMark] = {}
     for base in reversed(cls.__mro__):

@@ -9,6 +9,7 @@ from typing import Any, Generic, final
 from typing_extensions import override
 
 from effactor._arguments import count
+from effactor._typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import (
     OneForOneStrategy,
@@ -18,7 +19,6 @@ from effactor.actors._supervision import (
     a_strategy,
 )
 from effactor.programs._operation import check_spawn
-from effactor.programs._typevars import M
 
 
 class PoolFront(Actor[Any]):

@@ -35,25 +35,33 @@ from zlib import crc32
 
 from typing_extensions import TypeVar, Unpack, override
 
+import effactor.programs._structure as structure
+from effactor import _defaults
 from effactor._arguments import Duration, count, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
+from effactor._typevars import E, E_co, In, Out, R, T, T_co
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._message import Query
 from effactor.errors import AskFailed, UnboundRef
-from effactor.programs._operation import remote_address
+from effactor.programs._operation import (
+    Operation,
+    R_co,
+    check_options,
+    check_stop_mode,
+    remote_address,
+)
 from effactor.programs._program import Program
-from effactor.programs._typevars import E, In, Out, R, T, T_co
 
 if TYPE_CHECKING:
     from concurrent import futures
 
-    from effactor import programs
-    from effactor.agents._events import StreamItem
-    from effactor.agents._task import Assignment, Task, TaskResult
+    from effactor import actors
+    from effactor.actors._task import Assignment, Task, TaskResult
+    from effactor.actors._task_events import StreamItem
 else:
     futures = lazy_module("concurrent.futures")
-    programs = lazy_module("effactor.programs")
+    actors = lazy_module("effactor.actors")
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 
@@ -303,7 +311,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             A future, for example for `asyncio.gather` or `asyncio.wait`.
         """
         if options is not None:
-            arguments.check_options("ask_nowait", options)
+            check_options("ask_nowait", options)
         return self._binding.ask_nowait(message, timeout, options)
 
     def tell_threadsafe(self, message: M_contra, *, options: SendOptions | None = None) -> None:
@@ -318,7 +326,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             EscapedEffect: In a simulation, because it has only one thread.
         """
         if options is not None:
-            arguments.check_options("tell_threadsafe", options)
+            check_options("tell_threadsafe", options)
         self._binding.tell_threadsafe(message, options)
 
     @overload
@@ -348,7 +356,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             EscapedEffect: In a simulation, because it has only one thread.
         """
         if options is not None:
-            arguments.check_options("ask_threadsafe", options)
+            check_options("ask_threadsafe", options)
         return self._binding.ask_threadsafe(message, timeout, options)
 
     @overload
@@ -387,7 +395,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """
         timeout = waiting_time("ask_stream", timeout)
         if options is not None:
-            arguments.check_options("ask_stream", options)
+            check_options("ask_stream", options)
         ahead = count("ask_stream", "credits", credits)
         return self._binding.ask_stream(message, timeout, ahead, options)
 
@@ -398,9 +406,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         timeout: Duration | None = None,
         credits: int = 16,  # noqa: A002 - the field's word
         options: SendOptions | None = None,
-    ) -> Program[programs.Replies[Any, Any], AskFailed]:
+    ) -> Program[actors.Replies[Any, Any], AskFailed]:
         """Return `free_ask_stream(ref, message)`."""
-        from effactor.programs._streamed_replies import free_ask_stream
+        from effactor.actors._streamed_replies import free_ask_stream
 
         return free_ask_stream(self, message, timeout=timeout, credits=credits, options=options)
 
@@ -443,19 +451,24 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self, message: Any, *, timeout: Duration | None = None, options: SendOptions | None = None
     ) -> Program[Any, Any]:
         """Return `free_ask(ref, message)`."""
-        return sending.free_ask(self, message, timeout=timeout, options=options)
+        if options is not None:
+            check_options("free_ask", options)
+        return Ask(self, message, waiting_time("free_ask", timeout), options)
 
     def free_tell(self, message: M_contra, *, options: SendOptions | None = None) -> Program[None]:
         """Return `free_tell(ref, message)`."""
-        return sending.free_tell(self, message, options=options)
+        if options is not None:
+            check_options("free_tell", options)
+        return Tell(self, message, options)
 
     def free_stop(self, mode: Literal["graceful", "current", "now"] = "graceful") -> Program[None]:
         """Return `free_stop(ref)`."""
-        return lifecycle.free_stop(self, mode)
+        check_stop_mode("free_stop", mode)
+        return Stop(self, mode)
 
     def free_join(self) -> Program[None]:
         """Return `free_join(ref)`."""
-        return lifecycle.free_join(self)
+        return Join(self)
 
     @override
     def __eq__(self, other: object) -> bool:
@@ -478,6 +491,92 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
     @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _restore, (self.path, self.incarnation)
+
+
+@final
+@structure.slotted
+class Ask(Operation[R_co, E_co]):
+    """Send a message to an actor and return its reply.
+
+    `free_ask` creates it for a ref.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
+        options: Headers, priority and the like, or None.
+    """
+
+    ref: ActorRef[Any]
+    message: Any
+    time_limit: float | None  # not called `timeout`, which is a method of every program
+    options: SendOptions | None = None
+
+    @override
+    def describe(self) -> str:
+        return f"ask {self.ref.path} {quoted(self.message)}"
+
+
+@final
+@structure.slotted
+class Tell(Operation[None]):
+    """Send a message to an actor.
+
+    `free_tell` creates it.
+
+    Attributes:
+        ref: The actor.
+        message: The message.
+        options: Headers, priority and the like, or None.
+    """
+
+    ref: ActorRef[Any]
+    message: Any
+    options: SendOptions | None = None
+
+    @override
+    def describe(self) -> str:
+        return f"tell {self.ref.path} {quoted(self.message)}"
+
+
+@final
+@structure.slotted
+class Stop(Operation[None]):
+    """Stop an actor.
+
+    `free_stop` creates it.
+
+    Attributes:
+        ref: The actor.
+        mode: `"graceful"`, `"current"` or `"now"`.
+    """
+
+    ref: ActorRef[Any]
+    mode: HowToStop
+
+    @override
+    def describe(self) -> str:
+        if self.mode == "graceful":
+            return f"stop {self.ref.path}"
+        return f"stop {self.ref.path} ({self.mode})"
+
+
+@final
+@structure.slotted
+class Join(Operation[None]):
+    """Wait until an actor has stopped.
+
+    `free_join` creates it.
+
+    Attributes:
+        ref: The actor.
+    """
+
+    ref: ActorRef[Any]
+
+    @override
+    def describe(self) -> str:
+        return f"join {self.ref.path}"
 
 
 def _is_local(path: str) -> bool:
@@ -535,9 +634,7 @@ class UnboundVirtual(Unbound):
 
     def _bound(self, where: str) -> Any:
         """Return the binding in the current system, or one that says that there is no actor."""
-        from effactor_interpreters.runtime.system.current_system import binding_here
-
-        return binding_here(where, ActorRef(self.path, None, self))
+        return _defaults.binding_in_current_system(where, ActorRef(self.path, None, self))
 
     @override
     async def ask(
@@ -600,9 +697,3 @@ def _unbound(path: str, incarnation: int | None) -> Unbound:
     has_class_and_id = path.removeprefix(VIRTUAL_ROOT).count("/") == 1
     is_virtual = incarnation is None and path.startswith(VIRTUAL_ROOT) and has_class_and_id
     return UnboundVirtual(path) if is_virtual else Unbound(path)
-
-
-# These come last, because the modules of the operations import `ActorRef`.
-import effactor.programs._operation as arguments  # noqa: E402
-import effactor.programs._sending as sending  # noqa: E402
-import effactor.programs._spawn_stop_join as lifecycle  # noqa: E402

@@ -11,9 +11,9 @@ from typing_extensions import override
 from effactor._arguments import check_type
 from effactor._module_names import module_of
 from effactor._quoting import class_of, quoted
+from effactor._typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._ref import VIRTUAL_ROOT, ActorRef, UnboundVirtual
-from effactor.programs._typevars import M
 
 ROOT = VIRTUAL_ROOT
 

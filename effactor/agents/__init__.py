@@ -3,10 +3,10 @@
 from typing import TYPE_CHECKING
 
 from effactor._lazy import public_names
+from effactor.actors._task import Assignment, Task, TaskResult, TaskStatus
+from effactor.actors._task_events import StreamEvent, StreamItem, StreamResult, TaskEvent
 from effactor.agents._agent import AgentActor, AgentCard
-from effactor.agents._events import StreamEvent, StreamItem, StreamResult, TaskEvent
 from effactor.agents._models import ChatMessage, LangChainModel, LanguageModel, ModelAgent
-from effactor.agents._task import Assignment, Task, TaskResult, TaskStatus
 
 if TYPE_CHECKING:
     from effactor.agents._pydantic_ai import PydanticAgent

@@ -11,28 +11,22 @@ from inspect import isasyncgenfunction, isawaitable, iscoroutinefunction, isgene
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, ClassVar, Final, Generic, cast, final
 
-from typing_extensions import TypeVar, override
+from typing_extensions import TypeIs, TypeVar, override
 
 from effactor._arguments import Duration, check_type, seconds
 from effactor._quoting import quoted
 from effactor._type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
-from effactor.agents._events import (
-    CURRENT,
-    Followed,
-    StreamResult,
-    TaskEventType,
-    TaskSpan,
-    outlet_of,
-)
-from effactor.agents._task import Assignment, Out, Task, TaskResult
+from effactor.actors._task import Assignment, Out, Task, TaskResult
+from effactor.actors._task_events import StreamResult, TaskEventType
+from effactor.agents._events import CURRENT, Followed, TaskSpan, outlet_of
 from effactor.errors import Failed
 from effactor.programs._call import free_call
 from effactor.programs._program import Program
-from effactor.programs._retries_and_timeouts import checked_schedule
 from effactor.programs._scopes import new_attempt
 from effactor.programs._structure import is_program
+from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
 from effactor_interpreters.runtime.interface.handler_support import support_of
 
@@ -332,3 +326,20 @@ async def _chunks(work: AsyncGeneratorType[Any, None]) -> list[Any]:
         # Now, and not when the garbage is collected: its `finally` is this task's.
         await work.aclose()
     return chunks
+
+
+def is_agent(value: object) -> TypeIs[type[AgentActor[Any, Any]]]:
+    """Return whether *value* is an agent's class."""
+    return isinstance(value, type) and issubclass(value, AgentActor)
+
+
+def not_a_flow(where: str, argument: str, value: object) -> TypeError:
+    """Make the error for something that is given in place of a flow."""
+    hint = ""
+    if is_agent(value):
+        hint = f"; write agent({value.__name__})"
+    elif isinstance(value, type):
+        hint = f"; write pure({value.__name__})"
+    elif callable(value):
+        hint = "; write pure(function)"
+    return TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")

@@ -1,4 +1,4 @@
-"""The events of a task, and their delivery to those who follow the task.
+"""The delivery of a task's events to those who follow the task.
 
 An ask for a stream of a task's events also subscribes to all subtasks. The envelope of a subtask
 contains the *span* of the task that started it, also if other actors are in between. Without a
@@ -9,82 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
-from dataclasses import dataclass
-from datetime import datetime
 from functools import partial
 from itertools import count
-from typing import Any, Final, Generic, Literal, NamedTuple, TypeAlias, final
+from typing import Any, Final, TypeAlias, final
 
-from typing_extensions import TypeVar
-
-from effactor.agents._task import TaskResult
+from effactor.actors._task_events import StreamEvent, TaskEvent, TaskEventType
 from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
-
-Out_co = TypeVar("Out_co", covariant=True, default=Any)
-
-TaskEventType: TypeAlias = Literal[
-    "task_started", "task_progress", "task_chunk", "task_completed", "task_failed", "task_cancelled"
-]
-
-
-@final
-class TaskEvent(NamedTuple):
-    """An event of a task.
-
-    Each started task has one final event: completed, failed or cancelled. The events of a run are
-    one flat stream; `parent_task_id` connects a task to the task that started it. A task of an
-    agent outside the run may end after the run.
-
-    Attributes:
-        type: The type of the event.
-        task_id: The task's id.
-        agent_path: Path of its agent.
-        data: The input (started), the chunk, the progress data, the output (completed) or the
-            error.
-        parent_task_id: The id of the task that started this task; None for the first task.
-        parent_agent_path: Path of the agent of that task; None for the first task.
-        run_id: The id of the run.
-        timestamp: The time, in UTC.
-        sequence: The number of the event in the run, from 1.
-    """
-
-    type: TaskEventType
-    task_id: str
-    agent_path: str
-    data: Any
-    parent_task_id: str | None
-    parent_agent_path: str | None
-    run_id: str
-    timestamp: datetime
-    sequence: int
-
-
-@final
-@dataclass(frozen=True, slots=True)
-class StreamEvent:
-    """An item of a streamed task: an event of the task or one of its subtasks.
-
-    Attributes:
-        event: The event.
-    """
-
-    event: TaskEvent
-
-
-@final
-@dataclass(frozen=True)
-class StreamResult(Generic[Out_co]):
-    """The last item of a streamed task: its result.
-
-    Attributes:
-        result: The result.
-    """
-
-    result: TaskResult[Out_co]
-
-
-StreamItem: TypeAlias = StreamEvent | StreamResult[Out_co]
-"""The items of `ref.ask_stream(Task(...))`."""
 
 _make: Final = tuple[Any, ...].__new__
 """Makes a named tuple of its fields, in half the time that its class needs to sort them out."""

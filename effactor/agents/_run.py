@@ -15,8 +15,8 @@ from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._ref import HowToStop
-from effactor.agents._events import Out_co, StreamEvent, StreamResult, TaskEvent
-from effactor.agents._task import Task, TaskResult, TaskStatus, a_result
+from effactor.actors._task import Task, TaskResult, TaskStatus, a_result
+from effactor.actors._task_events import Out_co, StreamEvent, StreamResult, TaskEvent
 from effactor.errors import ActorStopped, AskTimeout
 from effactor.streams._iterated import ForLoop, Iterated
 from effactor_interpreters.runtime.interface.ephemeral_actor import EphemeralActor

@@ -5,24 +5,24 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from inspect import isawaitable
 from itertools import count
-from typing import Any, Self, TypeAlias, TypedDict
+from typing import Any, Protocol, Self, TypeAlias, TypedDict
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from typing_extensions import Unpack, override
+from typing_extensions import TypeVar, Unpack, override
 
 from effactor._arguments import Duration, check_type, seconds
 from effactor._arguments import count as a_count
+from effactor._typevars import In, M, Out
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import SpawnOptions
 from effactor.actors._supervision import ShutdownMode, When
-from effactor.agents._agent import AgentActor, AgentCard, check_agent
+from effactor.actors._task import Assignment, Task
+from effactor.agents._agent import AgentActor, AgentCard, check_agent, not_a_flow
 from effactor.agents._run import AgentRun
-from effactor.agents._task import Assignment, Task
-from effactor.flow._flow import Flow, a_flow, a_function
 from effactor.programs._operation import check_spawn
 from effactor.programs._program import Program
-from effactor.programs._typevars import In, M, Out
+from effactor.programs._structure import a_function
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
@@ -48,11 +48,28 @@ class _Runs:
 _RUNS: WeakKeyDictionary[ActorSystem, _Runs] = WeakKeyDictionary()
 
 
+In_contra = TypeVar("In_contra", contravariant=True)
+Out_co = TypeVar("Out_co", covariant=True)
+
+
+class FlowLike(Protocol[In_contra, Out_co]):
+    """A `Flow`, as far as agents need to know it. Flows are made of agents."""
+
+    def to_program(self, input: In_contra, /) -> Program[Out_co, Exception]:  # noqa: A002 - as in `run`
+        """Convert the flow to a program."""
+        ...
+
+
+def _check_flow(where: str, flow: object) -> None:
+    if isinstance(flow, type) or not hasattr(flow, "to_program"):
+        raise not_a_flow(where, "flow", flow)
+
+
 class FlowAgent(AgentActor[In, Out]):
     """Runs a flow as one task, so that the agents of the flow have a parent."""
 
-    def __init__(self, flow: Flow[In, Out]) -> None:
-        self.flow: Flow[In, Out] = flow
+    def __init__(self, flow: FlowLike[In, Out]) -> None:
+        self.flow: FlowLike[In, Out] = flow
 
     @override
     def execute(self, input: In, /) -> Program[Out, Exception]:
@@ -140,7 +157,7 @@ class AgentSystem:
         if self._runs.get(run.run_id) is run:  # else another has the id by now
             del self._runs[run.run_id]
 
-    async def run_flow(self, flow: Flow[In, Out], input: In) -> Out:  # noqa: A002 - as in `run`
+    async def run_flow(self, flow: FlowLike[In, Out], input: In) -> Out:  # noqa: A002 - as in `run`
         """Run a flow, and return its output.
 
         Args:
@@ -150,11 +167,12 @@ class AgentSystem:
         Returns:
             The output of the flow. Failures are raised.
         """
-        return await self.actor_system.run_free(a_flow("run_flow", "flow", flow).to_program(input))
+        _check_flow("run_flow", flow)
+        return await self.actor_system.run_free(flow.to_program(input))
 
     def run_flow_stream(
         self,
-        flow: Flow[In, Out],
+        flow: FlowLike[In, Out],
         input: In,  # noqa: A002 - as in `run`
         run_id: str | None = None,
         **options: Unpack[RunOptions],
@@ -170,7 +188,7 @@ class AgentSystem:
         Returns:
             The run, as for a single agent that does the task of the whole flow.
         """
-        a_flow("run_flow_stream", "flow", flow)
+        _check_flow("run_flow_stream", flow)
         return self.run(lambda: FlowAgent(flow), input, run_id, **options)
 
     async def abort(self, run_id: str) -> bool:

@@ -10,13 +10,13 @@ from pathlib import Path
 import click
 
 import effactor.cli._console as console
+from effactor._typevars import A
 from effactor.cli._console import FAILURE, SUCCESS, WrongInput
 from effactor.cli._targets import load_module
 from effactor.flow import BadFlow, to_mermaid
 from effactor.flow._serialization.json_yaml import check_text, from_json, from_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.schema import schema
-from effactor.programs._typevars import A
 
 _FILE = click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 _REGISTRY = click.option(

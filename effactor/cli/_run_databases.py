@@ -10,9 +10,9 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from effactor._typevars import T
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
-from effactor.programs._typevars import T
 from effactor.topics._codecs import Codec
 from effactor_interpreters.durable.engine import Environment
 from effactor_interpreters.durable.interpreter import Durable

@@ -14,12 +14,12 @@ import click
 import effactor.cli._console as console
 from effactor import interpreters
 from effactor._quoting import one_line
+from effactor._typevars import T
 from effactor.cli._console import (
     MAX_LINE_WIDTH,
     WrongInput,
     document,
 )
-from effactor.programs._typevars import T
 from effactor.topics._broker import Broker, StoredDeadLetter
 
 _SERVER_OPTIONS: Final = (

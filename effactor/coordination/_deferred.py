@@ -9,11 +9,11 @@ from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
+from effactor._typevars import A, A_co, E_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program
-from effactor.programs._typevars import A, A_co, E_co
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

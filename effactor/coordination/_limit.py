@@ -10,9 +10,9 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
+from effactor._typevars import A, A_co, E, E_co, F
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
-from effactor.programs._typevars import A, A_co, E, E_co, F
 
 _LONGEST_NAME: Final = 300  # characters; an entry of an index of Postgres has at most 2,704 bytes
 

@@ -19,11 +19,11 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
+from effactor._typevars import A, A_co, B, E, E_co, F, F_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Map, Program
 from effactor.programs._resources import Bracket
-from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 
 class QueueEntry(NamedTuple):

@@ -14,11 +14,11 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import count
 from effactor._quoting import quoted
+from effactor._typevars import A, A_co, E, E_co, F, F_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Program
 from effactor.programs._resources import Bracket
-from effactor.programs._typevars import A, A_co, E, E_co, F, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -19,16 +19,9 @@ from effactor.flow._constructors import (
     race,
     zip_all,
 )
+from effactor.flow._errors import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
+from effactor.flow._loop_results import Continue, Done
 from effactor.flow._mermaid import to_mermaid
-from effactor.flow._nodes import (
-    BadFlow,
-    Continue,
-    Done,
-    FilterFailed,
-    GuardFailed,
-    LoopExhausted,
-    NoBranch,
-)
 from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml
 from effactor.flow._serialization.names import Registry
 from effactor.flow._serialization.reading import from_dict

@@ -15,11 +15,11 @@ from typing import Any, NamedTuple, final, get_args, get_type_hints
 from typing_extensions import override
 
 import effactor._type_hints as type_hints
-import effactor.flow._nodes as nodes
+import effactor.flow._flow as nodes
 from effactor._type_hints import Annotation, origin_of, union
 from effactor.agents._agent import AgentActor, types_of
 from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
-from effactor.flow._nodes import Continue, Done
+from effactor.flow._loop_results import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 from effactor.flow._traversal import chains_inner_first, numbered_places, reading_order
 from effactor.flow.quorum import QuorumResult

@@ -9,14 +9,14 @@ from typing import Any, Final, overload
 
 from typing_extensions import TypeVar
 
-import effactor.flow._nodes as nodes
+import effactor.flow._flow as nodes
 from effactor._arguments import Duration, count, seconds
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
+from effactor.actors._task import Assignment
 from effactor.agents._agent import AgentActor, check_agent
-from effactor.agents._task import Assignment
 from effactor.flow._flow import AnyFlow, Flow, a_flow, a_function
-from effactor.flow._nodes import Continue, Done
+from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
 from effactor.programs._operation import check_spawn
 

@@ -3,11 +3,16 @@
 A flow takes an input and returns an output. Like a program, it does nothing by itself. `to_program`
 converts it to a program, which runs in every interpreter. Flows compose as arrows do (Hughes,
 "Generalising monads to arrows", 2000), so they can be checked, drawn and saved before they run.
+
+There is a class of nodes for each way to combine agents. Nodes only keep what they are given; the
+functions and methods that make them check it. The names of their fields are those of the written
+forms, except that an agent's `timeout` is its `time_limit`: `timeout` is a method of every flow.
 """
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, overload
 
 from typing_extensions import TypeIs, TypeVar
@@ -15,9 +20,11 @@ from typing_extensions import TypeIs, TypeVar
 import effactor.programs._structure as structure
 from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
-from effactor.agents._agent import AgentActor
+from effactor.actors._actor import Actor
+from effactor.agents._agent import is_agent, not_a_flow
+from effactor.flow._step_table import step
 from effactor.programs._program import Program
-from effactor.programs._retries_and_timeouts import checked_schedule
+from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
 
 I2 = TypeVar("I2")
@@ -62,7 +69,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.MapStep(self, a_function("map", "function", function, "the new output"))
+        return MapStep(self, a_function("map", "function", function, "the new output"))
 
     def flat_map(
         self,
@@ -79,7 +86,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         if isinstance(next, type) or not callable(next):
             a_flow("flat_map", "next", next)
-        return nodes.FlatMapStep(self, next)
+        return FlatMapStep(self, next)
 
     # Two flows that take a text take a text or a pair of texts. The second overload is for a left
     # one that takes more than the right, such as a zip. To pyright the first seems to cover all
@@ -107,7 +114,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             one element; any other input goes to both. (`broadcast` always gives the whole input to
             both.) The first failure interrupts the other flow at once.
         """
-        return nodes.ZipStep(self, a_flow("zip", "other", other))
+        return ZipStep(self, a_flow("zip", "other", other))
 
     def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
         """Continue with a flow that depends on the type of the output.
@@ -122,7 +129,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is empty.
         """
-        return nodes.BranchStep(self, _checked_cases(mapping))
+        return BranchStep(self, _checked_cases(mapping))
 
     def branch_on(
         self,
@@ -143,7 +150,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         a_function("branch_on", "predicate", predicate, "true or false")
         a_flow("branch_on", "then", then)
         a_flow("branch_on", "otherwise", otherwise)
-        return nodes.BranchOnStep(self, predicate, then, otherwise)
+        return BranchOnStep(self, predicate, then, otherwise)
 
     @overload
     def recover(
@@ -160,7 +167,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.RecoverStep(self, a_function("recover", "handler", handler, "another output"))
+        return RecoverStep(self, a_function("recover", "handler", handler, "another output"))
 
     def recover_with(self, handler: Flow[Exception, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow if this one fails.
@@ -171,7 +178,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.RecoverWithStep(self, a_flow("recover_with", "handler", handler))
+        return RecoverWithStep(self, a_flow("recover_with", "handler", handler))
 
     def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow with the same input if this one fails.
@@ -182,7 +189,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return nodes.FallbackToStep(self, a_flow("fallback_to", "fallback", fallback))
+        return FallbackToStep(self, a_flow("fallback_to", "fallback", fallback))
 
     def divert_to(
         self, side: Flow[O_co, Any], when: Callable[[O_co], bool | Awaitable[bool]]
@@ -199,7 +206,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         """
         a_flow("divert_to", "side", side)
         a_function("divert_to", "when", when, "true or false")
-        return nodes.DivertToStep(self, side, when)
+        return DivertToStep(self, side, when)
 
     def notify(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Also pass the output to another flow, which runs in the background.
@@ -211,7 +218,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.NotifyStep(self, a_flow("notify", "side", side))
+        return NotifyStep(self, a_flow("notify", "side", side))
 
     def tap(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Run another flow with the output, then continue with the same output.
@@ -222,7 +229,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.TapStep(self, a_flow("tap", "side", side))
+        return TapStep(self, a_flow("tap", "side", side))
 
     def guard(self, check: Flow[O_co, bool]) -> Flow[I_contra, O_co]:
         """Check the output with another flow, and fail if the check returns False.
@@ -233,7 +240,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `GuardFailed`.
         """
-        return nodes.GuardStep(self, a_flow("guard", "check", check))
+        return GuardStep(self, a_flow("guard", "check", check))
 
     def filter(self, predicate: Callable[[O_co], bool | Awaitable[bool]]) -> Flow[I_contra, O_co]:
         """Check the output with a function, and fail if the function returns false.
@@ -244,7 +251,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `FilterFailed`.
         """
-        return nodes.FilterStep(self, a_function("filter", "predicate", predicate, "true or false"))
+        return FilterStep(self, a_function("filter", "predicate", predicate, "true or false"))
 
     def and_then(self, callback: Callable[[O_co], object]) -> Flow[I_contra, O_co]:
         """Call a function with the output, and keep the output.
@@ -255,7 +262,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return nodes.AndThenStep(self, a_function("and_then", "callback", callback, "nothing"))
+        return AndThenStep(self, a_function("and_then", "callback", callback, "nothing"))
 
     def timeout(self, seconds: Duration) -> Flow[I_contra, O_co]:
         """Interrupt this flow after a time limit.
@@ -269,7 +276,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is negative or not finite.
         """
-        return nodes.TimeoutStep(self, in_seconds("timeout", "seconds", seconds))
+        return TimeoutStep(self, in_seconds("timeout", "seconds", seconds))
 
     def retry(self, schedule: Schedule[Exception] | int) -> Flow[I_contra, O_co]:
         """Run this flow again with the same input after a failure.
@@ -284,7 +291,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is a negative number.
         """
-        return nodes.RetryStep(self, checked_schedule("retry", schedule))
+        return RetryStep(self, checked_schedule("retry", schedule))
 
     def concurrency(self, limit: int) -> Flow[I_contra, O_co]:
         """Limit the number of agents of this flow that run at the same time.
@@ -298,7 +305,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Raises:
             ValueError: If it is less than 1.
         """
-        return nodes.ConcurrencyStep(self, count("concurrency", "limit", limit))
+        return ConcurrencyStep(self, count("concurrency", "limit", limit))
 
     def to_program(self, input: I_contra) -> Program[O_co, Exception]:  # noqa: A002 - as in `Task.input`
         """Convert this flow to a program.
@@ -309,15 +316,232 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A program that returns the output, or fails.
         """
-        return conversion.program_of(self, input)
+        # Not at the top: the conversion and the picture interpret the nodes of this module.
+        from effactor.flow._to_program import program_of
+
+        return program_of(self, input)
 
     def _repr_html_(self) -> str:
         """Show the flow as a picture in a notebook."""
-        return picture.picture_of(self)
+        from effactor.flow._picture import picture_of
+
+        return picture_of(self)
 
 
 AnyFlow: TypeAlias = Flow[Any, Any]
 """A flow whose input and output the code does not inspect."""
+
+
+# Python cannot express that the output of one node has the type of the next node's input, so the
+# nodes use `Any`. `@step` finds the kind of each field by the text of its annotation.
+
+
+# Not in the table of steps: an agent is written as its name alone.
+@dataclass(slots=True, eq=False, repr=False)
+class AgentStep(Flow[Any, Any]):
+    """Run a new *agent* for a task; *time_limit* is in seconds, None for no limit."""
+
+    agent: Callable[[], Actor[Any]]
+    time_limit: float | None
+
+
+@step("pure", "Applies a function to the input")
+class PureStep(Flow[Any, Any]):
+    """Apply *function* to the input."""
+
+    function: Callable[[Any], Any]
+
+
+@step("zip_all", "Runs flows concurrently, each with its own input")
+class ZipAllStep(Flow[Any, Any]):
+    """Run *flows* concurrently, each with an input of its own."""
+
+    flows: tuple[Flow[Any, Any], ...]
+
+
+@step("broadcast", "Runs flows concurrently with the same input")
+class BroadcastStep(Flow[Any, Any]):
+    """Run *flows* concurrently with the same input, and return all outputs."""
+
+    flows: tuple[Flow[Any, Any], ...]
+
+
+@step("race", "Returns the output or failure of the first flow that ends")
+class RaceStep(Flow[Any, Any]):
+    """Run *flows* concurrently with the same input, and end as the first of them to end does."""
+
+    flows: tuple[Flow[Any, Any], ...]
+
+
+@step("first_success", "Returns the first successful output")
+class FirstSuccessStep(Flow[Any, Any]):
+    """Run *flows* concurrently with the same input, until one of them succeeds."""
+
+    flows: tuple[Flow[Any, Any], ...]
+
+
+@step("at_least", "Requires a number of successful flows")
+class AtLeastStep(Flow[Any, Any]):
+    """Run *flows* concurrently with the same input; *needed* of them have to succeed."""
+
+    needed: int
+    flows: tuple[Flow[Any, Any], ...]
+
+
+ConcurrentStep: TypeAlias = ZipAllStep | BroadcastStep | RaceStep | FirstSuccessStep | AtLeastStep
+"""A step that runs several `flows` concurrently."""
+
+
+@step("loop", "Repeats a flow until Done")
+class LoopStep(Flow[Any, Any]):
+    """Run *body* repeatedly with the value of each `Continue`, until it returns `Done`."""
+
+    body: Flow[Any, Any]
+    max_iter: int
+
+
+@step("loop_with_state", "Repeats a flow until Done, with a state")
+class LoopWithStateStep(Flow[Any, Any]):
+    """Like `LoopStep`, with a state that each round passes to the next."""
+
+    body: Flow[Any, Any]
+    init_state: object  # a value, or a function that makes the state of a run
+    max_iter: int
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class MethodStep(Flow[Any, Any]):
+    """A step that a method of the flow *source* makes. It is written after that flow."""
+
+    source: Flow[Any, Any]
+
+
+class FollowingStep(MethodStep):
+    """A step that runs after *source*, with its output."""
+
+    __slots__ = ()
+
+
+@step("zip", "Runs another flow concurrently with the steps before")
+class ZipStep(MethodStep):
+    """Run *source* and *right* at once: each with its half of a pair, or both with the input."""
+
+    right: Flow[Any, Any]
+
+
+@step("map", "Applies a function to the output")
+class MapStep(FollowingStep):
+    """Apply *function* to the output of *source*."""
+
+    function: Callable[[Any], Any]
+
+
+@step("flat_map", "Continues with a flow, or with the flow that a function returns")
+class FlatMapStep(FollowingStep):
+    """Pass the output of *source* to *next*: a flow, or a function that returns a flow."""
+
+    next: Flow[Any, Any] | Callable[[Any], Any]
+
+
+@step("branch", "Continues with the flow for the type of the output")
+class BranchStep(FollowingStep):
+    """Continue with the first flow of *mapping* whose type matches the output of *source*."""
+
+    mapping: tuple[tuple[type[Any], Flow[Any, Any]], ...]
+
+
+@step("branch_on", "Continues with one of two flows")
+class BranchOnStep(FollowingStep):
+    """Continue with *then* if *predicate* is true for the output of *source*, else *otherwise*."""
+
+    predicate: Callable[[Any], Any]
+    then: Flow[Any, Any]
+    otherwise: Flow[Any, Any]
+
+
+@step("recover", "Returns another output after a failure")
+class RecoverStep(MethodStep):
+    """If *source* fails, return the result of *handler* for the exception."""
+
+    handler: Callable[[Any], Any]
+
+
+@step("recover_with", "Runs a flow with the exception after a failure")
+class RecoverWithStep(MethodStep):
+    """If *source* fails, run the flow *handler* with the exception."""
+
+    handler: Flow[Any, Any]
+
+
+@step("fallback_to", "Runs a flow with the same input after a failure")
+class FallbackToStep(MethodStep):
+    """If *source* fails, run *fallback* with the same input."""
+
+    fallback: Flow[Any, Any]
+
+
+@step("divert_to", "Runs a flow in the background for some outputs")
+class DivertToStep(FollowingStep):
+    """Run *side* in the background with the output of *source*, if *when* returns true."""
+
+    side: Flow[Any, Any]
+    when: Callable[[Any], Any]
+
+
+@step("notify", "Runs a flow in the background with the output")
+class NotifyStep(FollowingStep):
+    """Run *side* in the background with the output of *source*."""
+
+    side: Flow[Any, Any]
+
+
+@step("tap", "Runs a flow with the output, and keeps the output")
+class TapStep(FollowingStep):
+    """Run *side* with the output of *source*, then continue with the same output."""
+
+    side: Flow[Any, Any]
+
+
+@step("guard", "Fails unless a flow returns true for the output")
+class GuardStep(FollowingStep):
+    """Return the output of *source* if the flow *check* returns true, else fail."""
+
+    check: Flow[Any, Any]
+
+
+@step("filter", "Fails unless a function returns true for the output")
+class FilterStep(FollowingStep):
+    """Return the output of *source* if *predicate* returns true, else fail."""
+
+    predicate: Callable[[Any], Any]
+
+
+@step("and_then", "Calls a function with the output")
+class AndThenStep(FollowingStep):
+    """Call *callback* with the output of *source*, and keep that output."""
+
+    callback: Callable[[Any], Any]
+
+
+@step("timeout", "Limits the time of the steps before, in seconds")
+class TimeoutStep(MethodStep):
+    """Interrupt *source* after *seconds*, and fail."""
+
+    seconds: float
+
+
+@step("retry", "Repeats the steps before after a failure")
+class RetryStep(MethodStep):
+    """Run *source* again with the same input after a failure, until *schedule* ends."""
+
+    schedule: Schedule[Any]
+
+
+@step("concurrency", "Limits the number of concurrent agents in the steps before")
+class ConcurrencyStep(MethodStep):
+    """Limit the number of agents in *source* that run at the same time to *limit*."""
+
+    limit: int
 
 
 def _immutable_text(flow: object, name: str) -> str:
@@ -340,23 +564,11 @@ def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
     return isinstance(value, Flow)
 
 
-def is_agent(value: object) -> TypeIs[type[AgentActor[Any, Any]]]:
-    """Return whether *value* is an agent's class."""
-    return isinstance(value, type) and issubclass(value, AgentActor)
-
-
 def a_flow(where: str, argument: str, value: object) -> AnyFlow:
     """Return *value* if it is a flow."""
     if is_flow(value):
         return value
-    hint = ""
-    if is_agent(value):
-        hint = f"; write agent({value.__name__})"
-    elif isinstance(value, type):
-        hint = f"; write pure({value.__name__})"
-    elif callable(value):
-        hint = "; write pure(function)"
-    raise TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")
+    raise not_a_flow(where, argument, value)
 
 
 def a_function(where: str, argument: str, value: object, result: str) -> Callable[..., Any]:
@@ -393,9 +605,3 @@ def _checked_cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[An
             ) from None
         pairs.append((kind, a_flow("branch", f"mapping[{kind.__name__}]", flow)))
     return tuple(pairs)
-
-
-# At the end, because these modules need `Flow`.
-import effactor.flow._nodes as nodes  # noqa: E402
-import effactor.flow._picture as picture  # noqa: E402
-import effactor.flow._to_program as conversion  # noqa: E402

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-import effactor.flow._nodes as nodes
+import effactor.flow._flow as nodes
 from effactor.flow._flow import AnyFlow, is_flow
 from effactor.flow._traversal import chain_of, chains_inner_first
 from effactor.programs._names import name_of_function

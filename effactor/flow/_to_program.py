@@ -22,24 +22,37 @@ from copy import deepcopy
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 
-import effactor.flow._nodes as nodes
+import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
 from effactor._quoting import quoted
-from effactor.agents._task import Task, a_result
+from effactor.actors._sending import AskEphemeral
+from effactor.actors._task import Task, a_result
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
 from effactor.errors import BranchesFailed, Failed, HandlerFailed
+from effactor.flow._errors import FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._flow import AnyFlow, is_flow
+from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
 from effactor.programs._call import Call
-from effactor.programs._conversions import from_result
 from effactor.programs._do import Do, program
 from effactor.programs._exits import Cancellation
 from effactor.programs._names import name_of_function
-from effactor.programs._program import Fail, FlatMap, Lash, Map, Named, Program, Pure, Refine, fail
+from effactor.programs._program import (
+    Fail,
+    FlatMap,
+    Lash,
+    Map,
+    Named,
+    Program,
+    Pure,
+    Refine,
+    Retry,
+    TimedOut,
+    fail,
+    from_result,
+)
 from effactor.programs._resources import bracket
-from effactor.programs._retries_and_timeouts import Retry, TimedOut
-from effactor.programs._sending import AskEphemeral
 from effactor.programs._structure import FunctionValue, fields, is_program, slotted
 from effactor.programs._time_random_log import free_log
 
@@ -189,13 +202,13 @@ class FlowContext(NamedTuple):
                 for kind, flow in step.mapping:
                     if isinstance(output, kind):
                         return self.expand(flow, output)
-                return Fail(nodes.NoBranch(output, tuple(kind for kind, _ in step.mapping)))
+                return Fail(NoBranch(output, tuple(kind for kind, _ in step.mapping)))
             case nodes.BranchOnStep():
                 then = self.run(step.then, output)
                 otherwise = self.run(step.otherwise, output)
                 return _either(step.predicate, output, then, otherwise)
             case nodes.FilterStep():
-                return _either(step.predicate, output, unchanged, Fail(nodes.FilterFailed(output)))
+                return _either(step.predicate, output, unchanged, Fail(FilterFailed(output)))
             case nodes.GuardStep():
                 return FlatMap(self.run(step.check, output), partial(_guarded, output))
             case nodes.TapStep():
@@ -284,7 +297,7 @@ def _either(
 def _guarded(output: object, answer: object) -> FlowProgram:
     if not isinstance(answer, bool):  # a language model's "no" would count as true
         return Fail(TypeError(f"guard: check must return True or False, got {quoted(answer)}"))
-    return Pure(output) if answer else Fail(nodes.GuardFailed(output))
+    return Pure(output) if answer else Fail(GuardFailed(output))
 
 
 def _without_defects(program: Program[Any, Any]) -> FlowProgram:
@@ -403,13 +416,13 @@ def loop(step: nodes.LoopStep, value: object, context: FlowContext) -> Do[Any, E
     """Run the body until it returns `Done`."""
     for _ in range(step.max_iter):
         outcome = yield from context.run(step.body, value)
-        if isinstance(outcome, nodes.Done):
+        if isinstance(outcome, Done):
             return outcome.value
-        if not isinstance(outcome, nodes.Continue):
+        if not isinstance(outcome, Continue):
             what = f"body must return Continue(value) or Done(output), got {quoted(outcome)}"
             return (yield from fail(TypeError(f"loop: {what}")))
         value = outcome.value
-    return (yield from fail(nodes.LoopExhausted(step.max_iter, value)))
+    return (yield from fail(LoopExhausted(step.max_iter, value)))
 
 
 @program
@@ -427,14 +440,14 @@ def loop_with_state(
         outcome = None
         if _is_pair(answer):
             outcome, state = answer
-        if isinstance(outcome, nodes.Done):
+        if isinstance(outcome, Done):
             return outcome.value
-        if not isinstance(outcome, nodes.Continue):
+        if not isinstance(outcome, Continue):
             wanted = "the pair of Continue(value) or Done(output) and a state"
             what = f"body must return {wanted}, got {quoted(answer)}"
             return (yield from fail(TypeError(f"loop_with_state: {what}")))
         value = outcome.value
-    return (yield from fail(nodes.LoopExhausted(step.max_iter, value)))
+    return (yield from fail(LoopExhausted(step.max_iter, value)))
 
 
 def _is_pair(value: object) -> TypeGuard[tuple[object, object]]:

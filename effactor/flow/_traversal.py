@@ -11,8 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from effactor.flow._flow import AnyFlow, is_flow
-from effactor.flow._nodes import MethodStep
+from effactor.flow._flow import AnyFlow, MethodStep, is_flow
 from effactor.flow._step_table import STEP_NAMES, STEPS, FieldKind
 
 

@@ -1,19 +1,16 @@
 """Programs: workflows as values, with their operations, combinators and effects.
 
 Building a program does nothing; an interpreter of `effactor.interpreters` runs it. Schedules for
-retries are in `effactor.schedules`, and queues and semaphores in `effactor.coordination`.
+retries are in `effactor.schedules`, queues and semaphores in `effactor.coordination`, and the
+operations on actors in `effactor.actors`.
 """
 
-# First: the nodes in the other modules are programs, and `_program` imports them at its end.
-from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, pure
-
-# isort: split
 from effactor.programs._again import Again
 from effactor.programs._buggify import buggify
 from effactor.programs._call import Call, free_call
 from effactor.programs._catch import catch
 from effactor.programs._checkpoints import checkpoint
-from effactor.programs._conversions import from_io_result, from_maybe, from_result
+from effactor.programs._conversions import from_io_result, from_maybe
 from effactor.programs._cron import free_cron
 from effactor.programs._do import Do, program
 from effactor.programs._effects import Effect, Handling, handle, on, perform
@@ -22,31 +19,13 @@ from effactor.programs._fork_and_join import Fiber
 from effactor.programs._operation import Operation
 from effactor.programs._parallel import Quorum, gather, never, traverse
 from effactor.programs._patched import Patched, free_patched
+from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, from_result, pure
 from effactor.programs._resources import acquire_release, bracket, scoped
-from effactor.programs._retries_and_timeouts import every
+from effactor.programs._retries import every
 from effactor.programs._runs import free_progress, free_run, free_start
 from effactor.programs._scopes import step_key
-from effactor.programs._sending import Ask, AskEphemeral, Tell, free_ask, free_tell
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_signal
-from effactor.programs._spawn_stop_join import (
-    Join,
-    Lookup,
-    Self,
-    Spawn,
-    Stop,
-    Unwatch,
-    Watch,
-    free_join,
-    free_lookup,
-    free_self,
-    free_spawn,
-    free_stop,
-    free_unwatch,
-    free_watch,
-)
-from effactor.programs._stash_and_become import become, stash, unbecome, unstash_all
-from effactor.programs._streamed_replies import AskStream, Replies, free_ask_stream
 from effactor.programs._time_random_log import (
     Log,
     Now,
@@ -59,16 +38,12 @@ from effactor.programs._time_random_log import (
     free_sleep,
     free_uuid,
 )
-from effactor.programs._timers import Timer, schedule_once
 from effactor.programs._zip_and_race import at_least, first_success, race, zip_
 
 Free = Program
 
 __all__ = [
     "Again",
-    "Ask",
-    "AskEphemeral",
-    "AskStream",
     "Call",
     "Died",
     "Do",
@@ -81,9 +56,7 @@ __all__ = [
     "Free",
     "Handling",
     "Interrupted",
-    "Join",
     "Log",
-    "Lookup",
     "Needs",
     "Now",
     "Operation",
@@ -92,22 +65,13 @@ __all__ = [
     "Pure",
     "Quorum",
     "Random",
-    "Replies",
-    "Self",
     "Signal",
     "Sleep",
-    "Spawn",
     "Step",
-    "Stop",
     "Succeeded",
-    "Tell",
-    "Timer",
-    "Unwatch",
     "Uuid",
-    "Watch",
     "acquire_release",
     "at_least",
-    "become",
     "bracket",
     "buggify",
     "catch",
@@ -115,28 +79,18 @@ __all__ = [
     "every",
     "fail",
     "first_success",
-    "free_ask",
-    "free_ask_stream",
     "free_call",
     "free_cron",
-    "free_join",
     "free_log",
-    "free_lookup",
     "free_now",
     "free_patched",
     "free_progress",
     "free_random",
     "free_run",
-    "free_self",
     "free_signal",
     "free_sleep",
-    "free_spawn",
     "free_start",
-    "free_stop",
-    "free_tell",
-    "free_unwatch",
     "free_uuid",
-    "free_watch",
     "from_io_result",
     "from_maybe",
     "from_result",
@@ -149,13 +103,9 @@ __all__ = [
     "provide",
     "pure",
     "race",
-    "schedule_once",
     "scoped",
     "service",
-    "stash",
     "step_key",
     "traverse",
-    "unbecome",
-    "unstash_all",
     "zip_",
 ]

@@ -10,9 +10,9 @@ from typing_extensions import ParamSpec, override
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
+from effactor._typevars import A
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
-from effactor.programs._typevars import A
 
 P = ParamSpec("P")
 

@@ -9,8 +9,8 @@ from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
+from effactor._typevars import E2, E3, E4, E5, F2, A, B, E, F
 from effactor.programs._program import Catch, Program
-from effactor.programs._typevars import E2, E3, E4, E5, F2, A, B, E, F
 
 E6 = TypeVar("E6")
 E7 = TypeVar("E7")

@@ -13,10 +13,10 @@ from typing_extensions import ParamSpec
 
 from effactor._arguments import check_callable, check_type
 from effactor._quoting import quoted
+from effactor._typevars import A
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._scopes import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program
-from effactor.programs._typevars import A
 
 if TYPE_CHECKING:
     from effactor.programs._scopes import CheckpointRecords, KeyScope

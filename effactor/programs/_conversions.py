@@ -1,4 +1,4 @@
-"""`from_result`, `from_maybe` and `from_io_result`: convert containers of `returns` to programs.
+"""`from_maybe` and `from_io_result`: convert containers of `returns` to programs.
 
 A container of `returns` holds a known result. For the other direction use `attempt`, which returns
 a `Result`::
@@ -12,35 +12,19 @@ with `result_to_maybe` of `returns.converters`.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, overload
 
 from returns.maybe import Maybe, Some
-from returns.result import Failure, Result, Success
 
-import effactor.programs._structure as structure
 from effactor._arguments import check_type
 from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor.programs._program import Fail, Program, Pure
-from effactor.programs._typevars import A, E
+from effactor._typevars import A, E
+from effactor.programs._program import Fail, Program, Pure, from_result
 
 if TYPE_CHECKING:
     from returns import io as returns_io
 else:
     returns_io = lazy_module("returns.io")
-
-
-def from_result(result: Result[A, E]) -> Program[A, E]:
-    """Convert a `Result` of `returns` to a program. `attempt` is the reverse.
-
-    Args:
-        result: `Success(answer)` or `Failure(failure)`.
-
-    Returns:
-        A program that returns the result, or fails with the failure.
-    """
-    return _to_program("from_result: result must be", result)
 
 
 @overload
@@ -85,26 +69,3 @@ def from_io_result(io_result: returns_io.IOResult[A, E]) -> Program[A, E]:
     check_type("from_io_result", "io_result", io_result, IOResult, expected)
     # This only unwraps the `IO`. The I/O was performed when the container was made.
     return from_result(unsafe_perform_io(IO.from_ioresult(io_result)))
-
-
-@structure.slotted
-class ResultOf(structure.FunctionValue):
-    """The function that converts *function*'s `Result` to a program."""
-
-    function: Callable[[Any], Result[Any, Any]]
-
-    def __call__(self, answer: object) -> Program[Any, Any]:
-        """Return the program for this answer."""
-        return _to_program("bind_result: function must return", self.function(answer))
-
-
-def _to_program(demand: str, result: Result[A, E]) -> Program[A, E]:
-    """Convert a result; *demand* begins the error for anything else."""
-    if isinstance(result, Success):
-        return Pure(result.unwrap())
-    if isinstance(result, Failure):
-        return Fail(result.failure())
-    raise TypeError(
-        f"{demand} a Success or Failure of returns, got {quoted(result)}; for an IOResult use "
-        "from_io_result, and for a Maybe from_maybe"
-    )

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Never, cast
 from typing_extensions import ParamSpec, TypeAliasType, TypeVar, override
 
 from effactor._quoting import quoted
+from effactor._typevars import A1, A, E, F
 from effactor.programs._program import Block, Program, Step
-from effactor.programs._typevars import A1, A, E, F
 
 if TYPE_CHECKING:
     from types import ModuleType

@@ -14,9 +14,9 @@ from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
 from effactor._quoting import quoted
+from effactor._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
-from effactor.programs._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
 
 F_co = TypeVar("F_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)

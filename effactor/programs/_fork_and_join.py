@@ -10,10 +10,10 @@ from typing import Any, Generic, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
+from effactor._typevars import A_co, E_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import AnyProgram, Program
-from effactor.programs._typevars import A_co, E_co, F_co
+from effactor.programs._program import Program
 
 
 @final
@@ -63,13 +63,6 @@ class Fiber(Generic[A_co, E_co]):
         raise TypeError(
             f"{self!r} cannot be pickled, because it runs in this process; send its result instead"
         )
-
-
-@structure.slotted
-class Fork(Program[A_co, E_co, F_co]):
-    """Start *source* in the background and return its `Fiber`."""
-
-    source: AnyProgram
 
 
 @structure.slotted

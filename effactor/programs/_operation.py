@@ -10,8 +10,8 @@ from typing_extensions import TypeVar
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, check_type
 from effactor._quoting import quoted
+from effactor._typevars import E_co
 from effactor.programs._program import Program
-from effactor.programs._typevars import E_co
 
 # With a default, so that a handler can annotate its argument as `Ask`.
 R_co = TypeVar("R_co", covariant=True, default=Any)

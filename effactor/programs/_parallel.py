@@ -16,10 +16,10 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import check_choice, count
 from effactor._quoting import quoted
+from effactor._typevars import A, A_co, B, E, E_co, F, F_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
-from effactor.programs._typevars import A, A_co, B, E, E_co, F, F_co
 
 Mode = Literal["fail_fast", "collect"]
 _MODES = get_args(Mode)

@@ -16,22 +16,24 @@ from __future__ import annotations
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, Never, TypeAlias, final, overload
 
-from returns.result import Result
+from returns.result import Failure, Result, Success
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
 from effactor._arguments import Duration, check_type, time_left
 from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor._typevars import E2, F2, A, A_co, B, E, E_co, F_co
 from effactor.errors import Timeout
 from effactor.programs._exits import Exit
 from effactor.programs._returns_interfaces import Applied, ResultLikeProgram, swapped
-from effactor.programs._typevars import E2, F2, A, A_co, B, E, E_co, F_co
+from effactor.schedules._kinds import checked_schedule
+from effactor.schedules._schedule import Schedule
 
 if TYPE_CHECKING:
-    from effactor import programs, schedules
+    from effactor import programs
 else:
     programs = lazy_module("effactor.programs")
-    schedules = lazy_module("effactor.schedules")
 
 X = TypeVar("X", bound=BaseException)
 X2 = TypeVar("X2", bound=BaseException)
@@ -334,7 +336,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Fork(self)
 
-    def retry(self, schedule: schedules.Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
+    def retry(self, schedule: Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
         """Run this program again after each failure, until it succeeds or *schedule* ends.
 
         Args:
@@ -349,9 +351,9 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is a negative number.
         """
-        return Retry(self, retries.checked_schedule("retry", schedule))
+        return Retry(self, checked_schedule("retry", schedule))
 
-    def repeat(self, schedule: schedules.Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
+    def repeat(self, schedule: Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
         """Run this program again after each result, until it fails or *schedule* ends.
 
         Args:
@@ -364,7 +366,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is a negative number.
         """
-        return Repeat(self, retries.checked_schedule("repeat", schedule))
+        return Repeat(self, checked_schedule("repeat", schedule))
 
     def delayed(self, seconds: Duration) -> Program[A_co, E_co, F_co]:
         """Run this program after a delay.
@@ -563,6 +565,76 @@ class Handle(Program[A_co, E_co, F_co]):
     table: tuple[tuple[type[Any], Callable[[Any], Any]], ...]
 
 
+@structure.slotted
+class Ensure(Program[A_co, E_co, F_co]):
+    """Run *source*, then *finalizer*, however the source ended."""
+
+    source: AnyProgram
+    finalizer: AnyProgram
+
+
+@structure.slotted
+class OnInterrupt(Program[A_co, E_co, F_co]):
+    """Run *source*, and *finalizer* only if the source is interrupted."""
+
+    source: AnyProgram
+    finalizer: AnyProgram
+
+
+@structure.slotted
+class Uninterruptible(Program[A_co, E_co, F_co]):
+    """Run *source*. An interrupt takes effect only after its end."""
+
+    source: AnyProgram
+
+
+@structure.slotted
+class Fork(Program[A_co, E_co, F_co]):
+    """Start *source* in the background and return its `Fiber`."""
+
+    source: AnyProgram
+
+
+@structure.slotted
+class Retry(Program[A_co, E_co, F_co]):
+    """Run *source*, and run it again after a failure until *schedule* ends."""
+
+    source: AnyProgram
+    schedule: Schedule[Any]
+
+
+@structure.slotted
+class Repeat(Program[A_co, E_co, F_co]):
+    """Run *source*, and run it again after each result until *schedule* ends."""
+
+    source: AnyProgram
+    schedule: Schedule[Any]
+
+
+@structure.slotted
+class Delayed(Program[A_co, E_co, F_co]):
+    """Run *source* after some *seconds*."""
+
+    source: AnyProgram
+    seconds: float
+
+
+@structure.slotted
+class TimedOut(Program[A_co, E_co, F_co]):
+    """Run *source*; after *seconds* interrupt it and fail with `Timeout`."""
+
+    source: AnyProgram
+    seconds: float
+
+
+@structure.slotted
+class Deadline(Program[A_co, E_co, F_co]):
+    """Like `TimedOut`, but the time limit also applies to asks in forks of *source*."""
+
+    source: AnyProgram
+    seconds: float
+
+
 class Composite(Program[A_co, E_co, F_co]):
     """Base class of nodes that expand to a program of simpler nodes when they run.
 
@@ -626,6 +698,17 @@ class FailWith(structure.FunctionValue):
         return Fail(self.function(failure))
 
 
+@structure.slotted
+class ResultOf(structure.FunctionValue):
+    """The function that converts *function*'s `Result` to a program."""
+
+    function: Callable[[Any], Result[Any, Any]]
+
+    def __call__(self, answer: object) -> Program[Any, Any]:
+        """Return the program for this answer."""
+        return _to_program("bind_result: function must return", self.function(answer))
+
+
 def pure(value: A) -> Program[A]:
     """Create a program that only returns *value*.
 
@@ -652,9 +735,25 @@ def fail(error: E) -> Program[Never, E]:
     return Fail(error)
 
 
-# At the end, because these modules need `Program`; see the package's `__init__`.
-import effactor.programs._retries_and_timeouts as retries  # noqa: E402
-from effactor.programs._conversions import ResultOf, from_result  # noqa: E402
-from effactor.programs._fork_and_join import Fork  # noqa: E402
-from effactor.programs._resources import Ensure, OnInterrupt, Uninterruptible  # noqa: E402
-from effactor.programs._retries_and_timeouts import Deadline, Delayed, Repeat, Retry, TimedOut  # noqa: E402
+def from_result(result: Result[A, E]) -> Program[A, E]:
+    """Convert a `Result` of `returns` to a program. `attempt` is the reverse.
+
+    Args:
+        result: `Success(answer)` or `Failure(failure)`.
+
+    Returns:
+        A program that returns the result, or fails with the failure.
+    """
+    return _to_program("from_result: result must be", result)
+
+
+def _to_program(demand: str, result: Result[A, E]) -> Program[A, E]:
+    """Convert a result; *demand* begins the error for anything else."""
+    if isinstance(result, Success):
+        return Pure(result.unwrap())
+    if isinstance(result, Failure):
+        return Fail(result.failure())
+    raise TypeError(
+        f"{demand} a Success or Failure of returns, got {quoted(result)}; for an IOResult use "
+        "from_io_result, and for a Maybe from_maybe"
+    )

@@ -12,32 +12,16 @@ from typing import Any, Never, overload
 from typing_extensions import override
 
 import effactor.programs._structure as structure
+from effactor._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import AnyProgram, Composite, FlatMap, Program, Pure
-from effactor.programs._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
-
-
-@structure.slotted
-class Ensure(Program[A_co, E_co, F_co]):
-    """Run *source*, then *finalizer*, however the source ended."""
-
-    source: AnyProgram
-    finalizer: AnyProgram
-
-
-@structure.slotted
-class OnInterrupt(Program[A_co, E_co, F_co]):
-    """Run *source*, and *finalizer* only if the source is interrupted."""
-
-    source: AnyProgram
-    finalizer: AnyProgram
-
-
-@structure.slotted
-class Uninterruptible(Program[A_co, E_co, F_co]):
-    """Run *source*. An interrupt takes effect only after its end."""
-
-    source: AnyProgram
+from effactor.programs._program import (
+    AnyProgram,
+    Composite,
+    FlatMap,
+    Program,
+    Pure,
+    Uninterruptible,
+)
 
 
 @structure.slotted

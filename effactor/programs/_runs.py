@@ -9,10 +9,10 @@ from typing_extensions import override
 import effactor.programs._structure as structure
 from effactor._arguments import check_type
 from effactor._quoting import quoted
+from effactor._typevars import A, E, E_co, F
 from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
-from effactor.programs._typevars import A, E, E_co, F
 
 # Bytes. Temporal takes no more, and an index of Postgres takes about 2,700 for an id and a key.
 _LONGEST_ID: Final = 1000

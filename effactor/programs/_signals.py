@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, final, overload
+from typing import Any, Final, final, overload
 
 from typing_extensions import TypeForm, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type, imported
+from effactor._arguments import check_type
 from effactor._quoting import quoted
+from effactor._typevars import T
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
-from effactor.programs._typevars import T
-
-if TYPE_CHECKING:
-    from effactor.topics._json.signal_types import SignalType
 
 RESERVED_PREFIX: Final = "\t"
 """Begins the names of the signals with which durable runs get children's exits and permits."""
@@ -37,29 +33,6 @@ class Signal(Operation[R_co]):
     @override
     def describe(self) -> str:
         return f"signal {quoted(self.name)}"
-
-
-def fitted(wait: Signal[Any], value: object) -> object:
-    """Return a value as a wait receives it; raise `ValueError` if it does not fit its type."""
-    if wait.value_type is Any:
-        return value
-    return _signal_type(wait.value_type).fit(value)
-
-
-def _signal_type(annotation: Any) -> SignalType:
-    try:
-        hash(annotation)
-    except TypeError:  # the metadata of an `Annotated` may be anything
-        return _cached_signal_type.__wrapped__(annotation)
-    return _cached_signal_type(annotation)
-
-
-@lru_cache(maxsize=256)
-def _cached_signal_type(annotation: Any) -> SignalType:
-    imported("free_signal with a type", "msgspec", "msgspec", "topics")
-    from effactor.topics._json.signal_types import SignalType
-
-    return SignalType(annotation)
 
 
 @overload
@@ -89,14 +62,10 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - as 
             pydantic, or a union or container of these. It needs the extra `topics`.
 
     Returns:
-        A program that returns the value of the signal.
-
-    Raises:
-        TypeError: If *type* is or contains any other type, also one that a `Codec` has registered.
+        A program that returns the value of the signal. It raises `TypeError` instead of waiting if
+        *type* is or contains any other type, also one that a `Codec` has registered.
     """
     check_signal_name("free_signal", name)
-    if type is not Any:
-        _signal_type(type)
     return Signal(name, type)
 
 

@@ -13,10 +13,7 @@ A schedule returns the next delay, or ends::
 `effactor.programs.every` runs a program periodically.
 """
 
-# First: the kinds are schedules, and `_schedule` imports them at its end.
-from effactor.schedules._schedule import Schedule
-
-# isort: split
 from effactor.schedules._kinds import exponential, fixed, recurs, spaced
+from effactor.schedules._schedule import Schedule
 
 __all__ = ["Schedule", "exponential", "fixed", "recurs", "spaced"]

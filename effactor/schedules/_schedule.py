@@ -3,19 +3,24 @@
 The operators follow ZIO and the `retry` package of Mark Hopkins and Edward Kmett. A schedule is a
 pure function: the interpreter passes the time and a random number to each decision. So delays can
 be listed without waiting.
+
+`a & (b & c)` is stored as `a & b & c`, so that the operators are exactly associative. With nested
+parts, rounding of times could make a difference.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, Final, Generic, NamedTuple, overload
 
-from typing_extensions import TypeVar
+from typing_extensions import TypeVar, override
 
 from effactor._arguments import Duration, check_callable, check_plain, count, in_seconds, number
 from effactor._quoting import quoted
-from effactor.programs._typevars import In
+from effactor._typevars import In
 
 In_contra = TypeVar("In_contra", contravariant=True)
 
@@ -260,5 +265,198 @@ def _for_each_run(value: object) -> Iterable[Any]:
     return repeat(value)
 
 
-# At the end, because these classes need `Schedule`; see the package's `__init__`.
-from effactor.schedules._kinds import AllOf, AnyOf, InTurn, UpTo, While, combined  # noqa: E402
+@dataclass(frozen=True, slots=True)
+class Combined(Schedule[Any]):
+    """Base of schedules made of others.
+
+    Attributes:
+        parts: The schedules. Those of `&`, `|` and `then` never have the class of the whole.
+    """
+
+    parts: tuple[Schedule[Any], ...]
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return any(part.needs_time for part in self.parts)
+
+    @property
+    @override
+    def needs_chance(self) -> bool:
+        return any(part.needs_chance for part in self.parts)
+
+    @property
+    @override
+    def needs_input(self) -> bool:
+        return any(part.needs_input for part in self.parts)
+
+    @override
+    def begin(self) -> Any:
+        return self.parts[0].begin()
+
+
+@dataclass(frozen=True, slots=True)
+class AllOf(Combined):
+    """Continue while all parts continue, after the longest delay."""
+
+    @override
+    def begin(self) -> tuple[Any, ...]:
+        return tuple(part.begin() for part in self.parts)
+
+    @override
+    def decide(
+        self, state: tuple[Any, ...], given: object, elapsed: float, chance: float
+    ) -> Decision | None:
+        decisions = [
+            part.decide(part_state, given, elapsed, chance)
+            for part, part_state in zip(self.parts, state, strict=True)
+        ]
+        # All parts decide before any is looked at. So a predicate that raises does so in `a & b`
+        # and in `b & a` alike.
+        continuing = [decision for decision in decisions if decision is not None]
+        if len(continuing) < len(decisions):
+            return None
+        delay = max(decision.delay for decision in continuing)
+        return Decision(delay, tuple(decision.state for decision in continuing))
+
+    @override
+    def __repr__(self) -> str:
+        return " & ".join(
+            f"({part!r})" if isinstance(part, AnyOf) else repr(part) for part in self.parts
+        )
+
+
+class _ActivePart(NamedTuple):
+    """A part of a combined schedule that has not ended."""
+
+    position: int  # among the parts
+    state: object
+    began: float = 0.0  # seconds after the beginning of the whole schedule
+
+
+@dataclass(frozen=True, slots=True)
+class AnyOf(Combined):
+    """Continue while one part continues, after the shortest delay.
+
+    A part that has ended is not asked again. The state lists the parts that have not ended.
+    """
+
+    @override
+    def begin(self) -> tuple[_ActivePart, ...]:
+        return tuple(_ActivePart(index, part.begin()) for index, part in enumerate(self.parts))
+
+    @override
+    def decide(
+        self, state: tuple[_ActivePart, ...], given: object, elapsed: float, chance: float
+    ) -> Decision | None:
+        delays: list[float] = []
+        continuing: list[_ActivePart] = []
+        for active in state:
+            decision = self.parts[active.position].decide(active.state, given, elapsed, chance)
+            if decision is not None:
+                delays.append(decision.delay)
+                continuing.append(_ActivePart(active.position, decision.state))
+        if not continuing:
+            return None
+        return Decision(min(delays), tuple(continuing))
+
+    @override
+    def __repr__(self) -> str:
+        return " | ".join(map(repr, self.parts))
+
+
+@dataclass(frozen=True, slots=True)
+class InTurn(Combined):
+    """Follow one part after the other. The state is the part whose turn it is."""
+
+    @override
+    def begin(self) -> _ActivePart:
+        return _ActivePart(0, self.parts[0].begin())
+
+    @override
+    def decide(
+        self, state: _ActivePart, given: object, elapsed: float, chance: float
+    ) -> Decision | None:
+        active = state
+        while True:
+            part = self.parts[active.position]
+            decision = part.decide(active.state, given, elapsed - active.began, chance)
+            if decision is not None:
+                return Decision(decision.delay, active._replace(state=decision.state))
+            position = active.position + 1
+            if position == len(self.parts):
+                return None
+            active = _ActivePart(position, self.parts[position].begin(), began=elapsed)
+
+    @override
+    def __repr__(self) -> str:
+        first, *following = self.parts
+        return called_on(first) + "".join(f".then({part!r})" for part in following)
+
+
+def called_on(schedule: Schedule[Any]) -> str:
+    """Write a schedule so that a method can be called on it."""
+    return f"({schedule!r})" if isinstance(schedule, AllOf | AnyOf) else repr(schedule)
+
+
+def combined(
+    cls: type[Combined],
+    one: Schedule[Any],
+    other: object,
+    where: str,
+    argument: str = "the right side",
+) -> Schedule[Any]:
+    """Make one schedule of two."""
+    following = a_schedule(where, argument, other)
+    left = one.parts if isinstance(one, cls) else (one,)
+    right = following.parts if isinstance(following, cls) else (following,)
+    return cls(left + right)
+
+
+@dataclass(frozen=True, slots=True)
+class While(Combined):
+    """Like its one part, but it ends when *predicate* returns false."""
+
+    predicate: Callable[[Any], bool]
+
+    @property
+    @override
+    def needs_input(self) -> bool:
+        return True
+
+    @override
+    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
+        if not self.predicate(given):
+            return None
+        return self.parts[0].decide(state, given, elapsed, chance)
+
+    @override
+    def __repr__(self) -> str:
+        name = getattr(self.predicate, "__qualname__", None) or repr(self.predicate)
+        return f"{called_on(self.parts[0])}.while_({name.replace('<locals>.', '')})"
+
+
+@dataclass(frozen=True, slots=True)
+class UpTo(Combined):
+    """Like its one part, but no run starts later than *seconds* after the start."""
+
+    seconds: float
+
+    @property
+    @override
+    def needs_time(self) -> bool:
+        return True
+
+    @override
+    def decide(self, state: Any, given: object, elapsed: float, chance: float) -> Decision | None:
+        decision = self.parts[0].decide(state, given, elapsed, chance)
+        if decision is None:
+            return None
+        begins = elapsed + decision.delay
+        # With floats, three times 0.1 is a little more than 0.3.
+        in_time = begins <= self.seconds or math.isclose(begins, self.seconds)
+        return decision if in_time else None
+
+    @override
+    def __repr__(self) -> str:
+        return f"{called_on(self.parts[0])}.up_to({self.seconds!r})"

@@ -25,7 +25,7 @@ from effactor.stream_agents._drafts import Draft
 from effactor.stream_agents._handling import EventAttempt, agents_event
 from effactor.stream_agents._keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._stores import Entries, Outdated, TableDefinition, TableStore
-from effactor.streams._stream import HANDLED
+from effactor.streams._running import HANDLED
 from effactor.topics._broker import Output, StoredDeadLetter
 from effactor_interpreters.runtime.interface.losses import Loss
 

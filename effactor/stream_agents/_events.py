@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, cast, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._typevars import V
+from effactor._typevars import V
 from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._handling import send
 from effactor.streams._event_time import part_of

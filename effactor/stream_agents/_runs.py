@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, final
 from typing_extensions import override
 
 from effactor.programs._program import Program, Pure
+from effactor.streams._running import Acknowledge, AcknowledgeEvents, Chunk, Running
 from effactor.streams._sources import AwaitSource
-from effactor.streams._stream import Acknowledge, AcknowledgeEvents, Chunk, Running, Stream
+from effactor.streams._stream import Stream
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,49 +10,25 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, Any, final
 
-from typing_extensions import override
-
 from effactor.programs._do import Do, program
-from effactor.programs._structure import slotted
-from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem, for_event
-from effactor.streams._steps import Applying
-from effactor.streams._stream import (
+from effactor.streams._running import (
     Acknowledge,
     AcknowledgeAll,
     Chunk,
     Running,
-    Stream,
-    a_stream,
     is_suspect,
     unacknowledged,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Callable, Hashable
 
     from effactor.programs._program import Program
 
 
 @final
-@slotted
-class ZipItems(Stream[A_co, E_co, F_co]):
-    """Pair the items of two streams by their position."""
-
-    left: Stream[Any, Any, Any]
-    right: Stream[Any, Any, Any]
-
-    @override
-    def begin(self) -> Running:
-        return _ZipRun(self.left.begin(), self.right.begin()).running()
-
-    @override
-    def describe(self) -> str:
-        return f"({self.left.describe()}) zip ({self.right.describe()})"
-
-
-@final
-class _ZipRun:
+class ZipRun:
     """One run of a `zip`. Both sides are pulled at once, so that the end of either is noticed."""
 
     def __init__(self, *sources: Running) -> None:
@@ -101,25 +77,6 @@ class _ZipRun:
         return None if is_app_stopping else 0  # a pair comes from two events
 
 
-@final
-@slotted
-class MergeMapItems(Applying[A_co, E_co, F_co]):
-    """Return the items of a stream for each item, from several of these streams at a time."""
-
-    method = "flat_map"
-
-    concurrency: int
-
-    @override
-    def step(self) -> str:
-        text = super(MergeMapItems, self).step()  # noqa: UP008 - `slotted` replaces the class
-        return f"{text}, {self.concurrency} at once"
-
-    @override
-    def begin(self) -> Running:
-        return _MergeMapRun(self, self.source.begin()).running()
-
-
 @dataclass(frozen=True, slots=True)
 class _InnerRun:
     """The run of the stream that was made for an item of the source."""
@@ -133,11 +90,14 @@ class _InnerRun:
 
 
 @final
-class _MergeMapRun:
+class MergeMapRun:
     """One run of a `flat_map` with several streams at a time."""
 
-    def __init__(self, step: MergeMapItems[Any, Any, Any], source: Running) -> None:
-        self._step = step
+    def __init__(
+        self, source: Running, begin_inner: Callable[[Any], Running], concurrency: int
+    ) -> None:
+        self._begin_inner = begin_inner
+        self._concurrency = concurrency
         self._source = source
         self._forks = Forks()
         self._reader = ItemReader(self._forks, PULL, source)
@@ -178,13 +138,11 @@ class _MergeMapRun:
         oldest = next(iter(self._inner.values()), None)
         if oldest is not None and is_suspect(oldest.origin.event):
             return False
-        return len(self._inner) < self._step.concurrency
+        return len(self._inner) < self._concurrency
 
     def _begin_streams(self) -> None:
         while self._has_room() and (origin := self._reader.take()):
-            stream: Stream[Any, Any, Any] = self._step.function(origin.item)
-            a_stream("flat_map", "the result of function", stream)
-            self._inner[next(self._numbers)] = _InnerRun(origin, stream.begin())
+            self._inner[next(self._numbers)] = _InnerRun(origin, self._begin_inner(origin.item))
 
     @program
     def close(self) -> Do[None, Any, Any]:

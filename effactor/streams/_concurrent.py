@@ -6,25 +6,20 @@ from functools import partial
 from itertools import count, islice
 from typing import TYPE_CHECKING, Any, Final, final
 
-from typing_extensions import override
-
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
-from effactor.programs._structure import a_program, slotted
 from effactor.programs._time_random_log import free_sleep
-from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem, for_event
-from effactor.streams._steps import After, Applying, one_by_one
-from effactor.streams._stream import (
+from effactor.streams._running import (
     Acknowledge,
     AcknowledgeAll,
     AgentEvent,
     Chunk,
     Running,
-    Stream,
     is_suspect,
     unacknowledged,
 )
+from effactor.streams._steps import one_by_one
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -34,97 +29,62 @@ _TIME: Final = "time"
 """The key in `Forks` of the timer of a batch."""
 
 
-@final
-@slotted
-class Merge(Stream[A_co, E_co, F_co]):
-    """Return the items of several streams in order of arrival."""
+def merging(sources: list[Running]) -> Running:
+    """Run a `merge`."""
+    forks = Forks()
+    runs: dict[Hashable, Running] = dict(enumerate(sources))
+    idle = list(runs)  # the numbers of the streams whose items have all been taken
+    last = runs[0]  # the run that returned the last items
+    is_app_stopping = False  # the app of the stream agent that reads this stream
 
-    streams: tuple[Stream[Any, Any, Any], ...]
+    def must_wait() -> bool:
+        if not is_app_stopping:
+            return bool(forks.fibers)
+        # Streams without messages to acknowledge, such as `every`, must not delay the stop.
+        return any(runs[number].taken is not unacknowledged for number in forks.fibers)
 
-    @override
-    def begin(self) -> Running:
-        forks = Forks()
-        runs: dict[Hashable, Running] = {
-            number: stream.begin() for number, stream in enumerate(self.streams)
-        }
-        idle = list(runs)  # the numbers of the streams whose items have all been taken
-        last = runs[0]  # the run that returned the last items
-        is_app_stopping = False  # the app of the stream agent that reads this stream
+    @program
+    def pull() -> Do[Chunk | None, Any, Any]:
+        nonlocal last, is_app_stopping
+        while idle:
+            number = idle.pop(0)
+            yield from forks.pull(number, runs[number])
+        while must_wait():
+            items: Chunk | None
+            number, items = yield from forks.next()
+            last = runs[number]
+            if items is not None:
+                idle.append(number)
+                return items
+            if last.event() is None:
+                is_app_stopping = True
+        return None
 
-        def must_wait() -> bool:
-            if not is_app_stopping:
-                return bool(forks.fibers)
-            # Streams without messages to acknowledge, such as `every`, must not delay the stop.
-            return any(runs[number].taken is not unacknowledged for number in forks.fibers)
+    def taken() -> Acknowledge:
+        return AcknowledgeAll([forks.taken(number, run) for number, run in runs.items()])
 
-        @program
-        def pull() -> Do[Chunk | None, Any, Any]:
-            nonlocal last, is_app_stopping
-            while idle:
-                number = idle.pop(0)
-                yield from forks.pull(number, runs[number])
-            while must_wait():
-                items: Chunk | None
-                number, items = yield from forks.next()
-                last = runs[number]
-                if items is not None:
-                    idle.append(number)
-                    return items
-                if last.event() is None:
-                    is_app_stopping = True
-            return None
+    def event() -> object:
+        return last.event()
 
-        def taken() -> Acknowledge:
-            return AcknowledgeAll([forks.taken(number, run) for number, run in runs.items()])
-
-        def event() -> object:
-            return last.event()
-
-        merged = Running(pull(), forks.close(*runs.values()), taken, event)
-        return merged.simplified_for(*runs.values())
-
-    @override
-    def describe(self) -> str:
-        return " & ".join(f"({stream.describe()})" for stream in self.streams)
+    merged = Running(pull(), forks.close(*runs.values()), taken, event)
+    return merged.simplified_for(*runs.values())
 
 
 @final
-@slotted
-class TraverseItems(Applying[A_co, E_co, F_co]):
-    """Run a program for each item."""
-
-    method = "traverse"
-
-    concurrency: int
-    ordered: bool
-
-    @override
-    def step(self) -> str:
-        text = super(TraverseItems, self).step()  # noqa: UP008 - `slotted` replaces the class
-        if self.concurrency != 1:
-            text += f", {self.concurrency} at once"
-        if not self.ordered:
-            text += ", in any order"
-        return text
-
-    def program_for(self, item: object) -> Program[Any, Any, Any]:
-        """Return the program for an item."""
-        return a_program("traverse", "the result of function", self.function(item))
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        if self.concurrency == 1:
-            return _running_each(run, self.program_for)
-        return _ConcurrentTraversal(self, run).running()
-
-
-@final
-class _ConcurrentTraversal:
+class ConcurrentTraversal:
     """One run of a `traverse` with several programs at a time."""
 
-    def __init__(self, step: TraverseItems[Any, Any, Any], source: Running) -> None:
-        self._step = step
+    def __init__(
+        self,
+        source: Running,
+        program_for: Callable[[object], Program[Any, Any, Any]],
+        concurrency: int,
+        *,
+        is_ordered: bool,
+    ) -> None:
+        self._program_for = program_for
+        self._concurrency = concurrency
+        self._is_ordered = is_ordered
         self._source = source
         self._forks = Forks()
         self._reader = ItemReader(self._forks, PULL, source)
@@ -147,7 +107,7 @@ class _ConcurrentTraversal:
                 if read is not None:
                     number = next(self._numbers)
                     self._pending[number] = read
-                    yield from forks.start(number, self._step.program_for(read.item), read.event)
+                    yield from forks.start(number, self._program_for(read.item), read.event)
                 elif not reader.needs_pull:
                     break
                 elif not self._pending and reader.skips_chunk():
@@ -163,7 +123,7 @@ class _ConcurrentTraversal:
             key, value = yield from forks.next()
             if key == PULL:
                 reader.receive(value)
-            elif self._step.ordered:
+            elif self._is_ordered:
                 self._results[key] = value
             else:
                 return self._finish(key, value)
@@ -173,7 +133,7 @@ class _ConcurrentTraversal:
         if not self._pending:
             return True
         oldest = next(iter(self._pending.values()))
-        return len(self._pending) < self._step.concurrency and not is_suspect(oldest.event)
+        return len(self._pending) < self._concurrency and not is_suspect(oldest.event)
 
     def _finish(self, number: int, result: object) -> Chunk:
         read = self._pending.pop(number)
@@ -194,104 +154,76 @@ class _ConcurrentTraversal:
         return self._last_event
 
 
-@final
-@slotted
-class Batches(After[A_co, E_co, F_co]):
-    """Collect items into lists."""
+def batching(run: Running, size: int, within: float | None) -> Running:
+    """Run a `batch`; *within* is in seconds."""
+    forks = Forks()
+    items: Chunk = iter(())
 
-    size: int
-    within: float | None  # seconds
-
-    @override
-    def step(self) -> str:
-        if self.within:
-            return f"batch {self.size} within {self.within:g} s"
-        return f"batch {self.size}"
-
-    @override
-    def begin(self) -> Running:
-        forks = Forks()
-        run = self.source.begin()
-        items: Chunk = iter(())
-
-        @program
-        def pull() -> Do[Chunk | None, Any, Any]:
-            nonlocal items
-            batch: list[object] = []
+    @program
+    def pull() -> Do[Chunk | None, Any, Any]:
+        nonlocal items
+        batch: list[object] = []
+        is_full = fill(batch)
+        while not is_full:
+            if within is None:
+                more = yield from run.pull
+            else:
+                more = yield from pull_in_time(batch, within)
+            if more is None:
+                break
+            items = more
             is_full = fill(batch)
-            while not is_full:
-                if self.within is None:
-                    more = yield from run.pull
-                else:
-                    more = yield from pull_in_time(batch, self.within)
-                if more is None:
-                    break
-                items = more
-                is_full = fill(batch)
-                if not batch:
-                    # An empty result lets the consumer acknowledge before the next pull waits.
-                    return iter(())
-            yield from forks.stop(_TIME)
-            last = forks.event(PULL, run)
-            if len(batch) > 1 and isinstance(last, AgentEvent):
-                last.is_in_batch = True
-            return iter((batch,)) if batch else None
-
-        def fill(batch: list[object]) -> bool:
-            """Add the items that are there to the batch, and return whether it is complete."""
             if not batch:
-                batch += islice(items, 1)
-                if batch and is_suspect(run.event()):
-                    return True
-            batch += islice(items, self.size - len(batch))
-            return len(batch) == self.size
+                # An empty result lets the consumer acknowledge before the next pull waits.
+                return iter(())
+        yield from forks.stop(_TIME)
+        last = forks.event(PULL, run)
+        if len(batch) > 1 and isinstance(last, AgentEvent):
+            last.is_in_batch = True
+        return iter((batch,)) if batch else None
 
-        @program
-        def pull_in_time(batch: list[object], within: float) -> Do[Chunk | None, Any, Any]:
-            """Pull; return None if the time limit of the batch comes first."""
-            if PULL not in forks.fibers:
-                yield from forks.pull(PULL, run)
-            if batch and _TIME not in forks.fibers:
-                yield from forks.start(_TIME, free_sleep(within))
-            more: Chunk | None
-            _, more = yield from forks.next()
-            return more
+    def fill(batch: list[object]) -> bool:
+        """Add the items that are there to the batch, and return whether it is complete."""
+        if not batch:
+            batch += islice(items, 1)
+            if batch and is_suspect(run.event()):
+                return True
+        batch += islice(items, size - len(batch))
+        return len(batch) == size
 
-        taken = partial(forks.taken, PULL, run)
-        event = partial(forks.event, PULL, run)
-        return Running(pull(), forks.close(run), taken, event).simplified_for(run)
+    @program
+    def pull_in_time(batch: list[object], within: float) -> Do[Chunk | None, Any, Any]:
+        """Pull; return None if the time limit of the batch comes first."""
+        if PULL not in forks.fibers:
+            yield from forks.pull(PULL, run)
+        if batch and _TIME not in forks.fibers:
+            yield from forks.start(_TIME, free_sleep(within))
+        more: Chunk | None
+        _, more = yield from forks.next()
+        return more
 
-
-@final
-@slotted
-class Throttle(After[A_co, E_co, F_co]):
-    """Limit the number of items per time."""
-
-    number: int
-    per: float  # seconds
-
-    @override
-    def step(self) -> str:
-        return f"throttle {self.number} per {self.per:g} s"
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        forks = Forks()
-        numbers = count()
-
-        @program
-        def let_through(item: object) -> Do[object, Any, Any]:
-            # Each item starts a timer, so the running timers count the items of the last period.
-            if len(forks.fibers) == self.number:
-                yield from forks.next()
-            yield from forks.start(next(numbers), free_sleep(self.per))
-            return item
-
-        return _running_each(run, let_through)._replace(close=forks.close(run))
+    taken = partial(forks.taken, PULL, run)
+    event = partial(forks.event, PULL, run)
+    return Running(pull(), forks.close(run), taken, event).simplified_for(run)
 
 
-def _running_each(run: Running, function: Callable[[object], Program[Any, Any, Any]]) -> Running:
+def throttling(run: Running, number: int, per: float) -> Running:
+    """Run a `throttle`; *per* is in seconds."""
+    forks = Forks()
+    numbers = count()
+
+    @program
+    def let_through(item: object) -> Do[object, Any, Any]:
+        # Each item starts a timer, so the running timers count the items of the last period.
+        if len(forks.fibers) == number:
+            yield from forks.next()
+        yield from forks.start(next(numbers), free_sleep(per))
+        return item
+
+    return running_each(run, let_through)._replace(close=forks.close(run))
+
+
+def running_each(run: Running, function: Callable[[object], Program[Any, Any, Any]]) -> Running:
     """Run a program for each item, one after another."""
     take = one_by_one(run)
 

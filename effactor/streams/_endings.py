@@ -1,4 +1,4 @@
-"""Steps that decide how a stream ends: `take_while`, `refine`, `recover_with`, `ensure`, `timeout`.
+"""Steps that decide how a stream ends: `take_while`, `refine`, `ensure`, `timeout`.
 
 Invariant: the message of a consumer group at which a stream ends or fails is not acknowledged,
 because no step has handled it. The next stream of the group gets it. Only a stream agent counts the
@@ -9,26 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, final
 
-from typing_extensions import override
-
 from effactor.errors import Timeout
 from effactor.programs._do import Do, program
 from effactor.programs._program import Fail, Program, Pure
-from effactor.programs._structure import slotted
 from effactor.programs._time_random_log import free_sleep
-from effactor.programs._typevars import A_co, E_co, F_co
 from effactor.streams._forks import PULL, Forks
-from effactor.streams._steps import After, Applying, ended
-from effactor.streams._stream import (
-    IS_RECOVERING,
-    Acknowledge,
-    AcknowledgeAll,
-    Chunk,
-    Running,
-    Stream,
-    a_stream,
-    agent_positions,
-)
+from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running
+from effactor.streams._steps import ended
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,134 +61,49 @@ class _Cutoff:
         return self._source.taken() if self._rest is None else self._acknowledge_earlier
 
 
-@final
-class TakeWhile(Applying[A_co, E_co, F_co]):
-    """End before the first item that is not wanted."""
+def taking_while(run: Running, keeps: Callable[[Any], object]) -> Running:
+    """Run a `take_while`."""
+    cutoff = _Cutoff(run)
 
-    method = "take_while"
+    def wanted(items: Chunk) -> Chunk:
+        for item in items:
+            if not keeps(item):
+                cutoff.cut(ended(run), *run.positions_at_cut())
+                return
+            yield item
 
-    __slots__ = ()
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        cutoff = _Cutoff(run)
-
-        def wanted(items: Chunk) -> Chunk:
-            for item in items:
-                if not self.function(item):
-                    cutoff.cut(ended(run), *run.positions_at_cut())
-                    return
-                yield item
-
-        return cutoff.running(run.pull, wanted)
+    return cutoff.running(run.pull, wanted)
 
 
-@final
-@slotted
-class RefineItems(After[A_co, E_co, F_co]):
-    """Turn some exceptions of the earlier steps into failures."""
+def refining(run: Running, classes: tuple[type[BaseException], ...]) -> Running:
+    """Run a `refine`."""
+    cutoff = _Cutoff(run)
 
-    classes: tuple[type[BaseException], ...]
+    def guarded(items: Chunk) -> Chunk:
+        # Steps such as `map` run only when a later one asks for their items.
+        try:
+            yield from items
+        except classes as error:
+            cutoff.cut(Fail(error))
 
-    @override
-    def step(self) -> str:
-        return f"refine {', '.join(cls.__name__ for cls in self.classes)}"
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        cutoff = _Cutoff(run)
-
-        def guarded(items: Chunk) -> Chunk:
-            # Steps such as `map` run only when a later one asks for their items.
-            try:
-                yield from items
-            except self.classes as error:
-                cutoff.cut(Fail(error))
-
-        return cutoff.running(run.pull.refine(*self.classes), guarded)
+    return cutoff.running(run.pull.refine(*classes), guarded)
 
 
-@final
-class RecoverItems(Applying[A_co, E_co, F_co]):
-    """Continue with another stream after a failure."""
+def ensuring(source: Running, finalizer: Program[Any, Any, Any]) -> Running:
+    """Run an `ensure`."""
+    is_finalized = False
 
-    method = "recover_with"
+    def finalize_once(_: None) -> Program[Any, Any, Any]:
+        nonlocal is_finalized
+        if is_finalized:
+            return Pure(None)
+        is_finalized = True
+        return finalizer
 
-    __slots__ = ()
-
-    @override
-    def begin(self) -> Running:
-        run = self.source.begin()
-        recovery: Callable[[Any], Any] | None = self.function
-
-        @program
-        def switch(
-            function: Callable[[Any], Any], passed_on: Acknowledge, error: object
-        ) -> Do[Chunk, Any, Any]:
-            nonlocal run, recovery
-            yield from run.close  # first, so that the next stream can take over its consumer group
-            for position in agent_positions(passed_on):
-                position.abandon_later()
-            stream: Stream[Any, Any, Any] = function(error)
-            a_stream("recover_with", "the result of function", stream)
-            recovery = None
-            if isinstance(stream, RecoverItems):
-                # This run takes over its work. So a stream that reconnects for ever does not grow.
-                recovery = stream.function
-                stream = stream.source
-            # The later steps may still hold items of the failed stream, which are not handled.
-            token = IS_RECOVERING.set(True)
-            try:
-                run = stream.begin()
-            finally:
-                IS_RECOVERING.reset(token)
-            return iter(())
-
-        def pull(_: None) -> Program[Chunk | None, Any, Any]:
-            function = recovery
-            if function is None:
-                return run.pull
-            passed_on = run.taken()
-            return run.pull.lash(lambda error: switch(function, passed_on, error))
-
-        # Each of them looks the run up anew, because a failure replaces it.
-        return Running(
-            Pure(None).bind(pull),
-            Pure(None).bind(lambda _: run.close),
-            lambda: run.taken(),  # noqa: PLW0108
-            lambda: run.event(),  # noqa: PLW0108
-        )
-
-
-@final
-@slotted
-class EnsureItems(After[A_co, E_co, F_co]):
-    """Run a program when the stream is closed."""
-
-    finalizer: Program[Any, Any, Any]
-
-    @override
-    def step(self) -> str:
-        return "ensure"
-
-    @override
-    def begin(self) -> Running:
-        source = self.source.begin()
-        is_finalized = False
-
-        def finalize_once(_: None) -> Program[Any, Any, Any]:
-            nonlocal is_finalized
-            if is_finalized:
-                return Pure(None)
-            is_finalized = True
-            return self.finalizer
-
-        run = source._replace(close=source.close.ensure(Pure(None).bind(finalize_once)))
-        # Within a merge, it would otherwise be closed only with the last of the other streams.
-        pull = run.pull.bind(lambda items: ended(run) if items is None else Pure(items))
-        return run._replace(pull=pull)
+    run = source._replace(close=source.close.ensure(Pure(None).bind(finalize_once)))
+    # Within a merge, it would otherwise be closed only with the last of the other streams.
+    pull = run.pull.bind(lambda items: ended(run) if items is None else Pure(items))
+    return run._replace(pull=pull)
 
 
 # Keys in `Forks`.
@@ -210,29 +112,16 @@ _IDLE: Final = "idle"
 
 
 @final
-@slotted
-class TimedItems(After[A_co, E_co, F_co]):
-    """Fail if the whole stream, or the wait for an item, takes too long."""
-
-    total: float | None  # seconds
-    idle: float | None
-
-    @override
-    def step(self) -> str:
-        limits = {"timeout": self.total, "idle timeout": self.idle}
-        return ", ".join(f"{name} {limit:g} s" for name, limit in limits.items() if limit)
-
-    @override
-    def begin(self) -> Running:
-        return _TimedRun(self, self.source.begin()).running()
-
-
-@final
-class _TimedRun:
+class TimedRun:
     """One run of a `timeout`. The source is pulled in the background, beside the timers."""
 
-    def __init__(self, step: TimedItems[Any, Any, Any], source: Running) -> None:
-        self._step = step
+    def __init__(
+        self, source: Running, total: float | None, idle: float | None, describe: Callable[[], str]
+    ) -> None:
+        """The limits are in seconds; *describe* names the source in the failure."""
+        self._total = total
+        self._idle = idle
+        self._describe = describe
         self._source = source
         self._forks = Forks()
         self._has_begun = False
@@ -269,16 +158,15 @@ class _TimedRun:
 
     @program
     def start_timers(self) -> Do[None, Any, Any]:
-        step = self._step
-        if step.total is not None and not self._has_begun:
+        if self._total is not None and not self._has_begun:
             self._has_begun = True
-            yield from self._forks.start(_TOTAL, free_sleep(step.total))
+            yield from self._forks.start(_TOTAL, free_sleep(self._total))
         # The time of the later steps is no silence of the source. So the timer begins only now, and
         # again if it has ended while they did not read: after an empty chunk, it keeps running.
-        if step.idle is not None and (self._needs_idle_timer or self._forks.has_ended(_IDLE)):
+        if self._idle is not None and (self._needs_idle_timer or self._forks.has_ended(_IDLE)):
             self._needs_idle_timer = False
             yield from self._forks.stop(_IDLE)
-            yield from self._forks.start(_IDLE, free_sleep(step.idle))
+            yield from self._forks.start(_IDLE, free_sleep(self._idle))
 
     def _in_time(self, items: Chunk) -> Chunk:
         """Pass items on until the total time is over: the consumer of a chunk may be slow."""
@@ -289,8 +177,7 @@ class _TimedRun:
                 return
 
     def _timeout(self, key: object) -> Timeout:
-        step = self._step
-        stream = f"the stream of {step.source.describe()}"
+        stream = f"the stream of {self._describe()}"
         if key == _TOTAL:
-            return Timeout(step.total or 0, stream)
-        return Timeout(step.idle or 0, f"the wait for an item of {stream}")
+            return Timeout(self._total or 0, stream)
+        return Timeout(self._idle or 0, f"the wait for an item of {stream}")

@@ -14,12 +14,7 @@ from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import slotted
-from effactor.streams._stream import (
-    Acknowledge,
-    AgentEvent,
-    Chunk,
-    Running,
-)
+from effactor.streams._running import Acknowledge, AgentEvent, Chunk, Running
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable

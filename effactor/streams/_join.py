@@ -23,34 +23,25 @@ from typing import (
     Generic,
     Literal,
     NamedTuple,
-    Required,
     TypeAlias,
-    TypedDict,
-    Unpack,
     final,
-    get_args,
-    overload,
 )
 
-from typing_extensions import TypeVar, override
+from typing_extensions import override
 
-from effactor._arguments import Duration, check_choice, check_type, in_seconds
 from effactor._quoting import quoted
+from effactor._typevars import T
 from effactor.programs._do import Do, program
 from effactor.programs._operation import InternalOperation
 from effactor.programs._structure import slotted
 from effactor.programs._time_random_log import free_now, free_sleep
-from effactor.programs._typevars import A_co, E_co, F_co, T
-from effactor.streams._concurrent import Merge
-from effactor.streams._event_time import LONGEST, Field, moment, part_of
+from effactor.streams._event_time import moment
 from effactor.streams._forks import Forks
-from effactor.streams._stream import Acknowledge, AcknowledgeAll, Chunk, Running, Stream
+from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
-
-B_co = TypeVar("B_co", covariant=True)
 
 How = Literal["inner", "left", "outer"]
 
@@ -244,28 +235,6 @@ class Late(InternalOperation[None]):
         return f"{quoted(self.item)} is {self.fault} for a join: its time is {self.time}"
 
 
-@final
-@slotted
-class JoinStreams(Stream[A_co, E_co, F_co]):
-    """Return pairs of the items of two streams."""
-
-    sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]]
-    rules: JoinRules
-
-    @override
-    def begin(self) -> Running:
-        return _JoinRun(self).running()
-
-    @override
-    def describe(self) -> str:
-        left, right = (source.describe() for source in self.sources)
-        return f"({left}) & ({right}), {self.step()}"
-
-    def step(self) -> str:
-        """Describe the join in a few words."""
-        return f"{self.rules.how} join within {self.rules.within.total_seconds():g} s"
-
-
 class _Head(NamedTuple):
     """The next item of one side, which is taken from its stream but not yet joined."""
 
@@ -275,18 +244,14 @@ class _Head(NamedTuple):
 
 
 @final
-class _JoinRun:
+class JoinRun:
     """One run of a join: it reads both streams, and gives `Pairs` the older item first."""
 
-    def __init__(self, join: JoinStreams[Any, Any, Any]) -> None:
-        self._rules = join.rules
-        token = IS_JOINED.set(True)
-        try:
-            self._runs = [source.begin() for source in join.sources]
-        finally:
-            IS_JOINED.reset(token)
+    def __init__(self, runs: list[Running], rules: JoinRules) -> None:
+        self._rules = rules
+        self._runs = runs
         self._forks = Forks()
-        self._pairs = Pairs(join.rules.within, join.rules.late, join.rules.how)
+        self._pairs = Pairs(rules.within, rules.late, rules.how)
         self._items: list[Chunk | None] = [iter(()), iter(())]  # None at the end of a stream
         self._heads: dict[int, _Head] = {}
         self._slow_sides: set[int] = set()  # those whose grace period is over
@@ -395,98 +360,3 @@ class _JoinRun:
             else:
                 functions.append(self._forks.taken(side, run))
         return AcknowledgeAll(functions)
-
-
-class JoinOptions(TypedDict, total=False):
-    """Keywords of `join`, for its overloads."""
-
-    within: Required[Duration]
-    time: Field | None
-    late: Duration
-    ahead: Duration | None
-    name: str | None
-
-
-@slotted
-class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
-    """Two streams, `a & b`, to merge or join."""
-
-    left: Stream[A_co, E_co, F_co]
-    right: Stream[B_co, E_co, F_co]
-
-    @override
-    def begin(self) -> Running:
-        return Merge((self.left, self.right)).begin()
-
-    @override
-    def describe(self) -> str:
-        return Merge((self.left, self.right)).describe()
-
-    @overload
-    def join(
-        self, on: Field, *, how: Literal["inner"] = "inner", **options: Unpack[JoinOptions]
-    ) -> Stream[tuple[A_co, B_co], E_co, F_co]: ...
-    @overload
-    def join(
-        self, on: Field, *, how: Literal["left"], **options: Unpack[JoinOptions]
-    ) -> Stream[tuple[A_co, B_co | None], E_co, F_co]: ...
-    @overload
-    def join(
-        self, on: Field, *, how: Literal["outer"], **options: Unpack[JoinOptions]
-    ) -> Stream[tuple[A_co | None, B_co | None], E_co, F_co]: ...
-    def join(
-        self,
-        on: Field,
-        *,
-        within: Duration,
-        how: How = "inner",
-        time: Field | None = None,
-        late: Duration = 0,
-        ahead: Duration | None = None,
-        name: str | None = None,
-    ) -> Stream[tuple[Any, Any], E_co, F_co]:
-        """Return pairs of items with the same key and similar times.
-
-        The join of a stream agent's stream with `topic.stream()` is durable: the broker has its
-        events, and each pair counts exactly once. Any other join keeps its items in memory.
-
-        Args:
-            on: The key: the name of a field, or a function of the item. For different keys, a pair
-                of them, for the left and the right stream. An item with the key None has no
-                partner.
-            within: The maximum difference between the times of a pair, in seconds.
-            how: `"left"` also returns items of the left stream without a partner, as a pair with
-                None. `"outer"` does this for both streams.
-            time: The time of an item, as for `hopping`. None for the timestamp of its record in a
-                durable join, and else for the time when it was received.
-            late: How many seconds an item may be behind the latest time of both streams. Later
-                items are dead letters. A durable join counts from its slowest partition.
-            ahead: Seconds by which the time of an item may be after the present, as for `hopping`.
-                None for 900 in a durable join, and else for no limit.
-            name: Name of a durable join, which is part of the names of its topics; None for those
-                of the two topics that it reads.
-
-        Raises:
-            ValueError: If a length is out of range, or a stream of an app cannot be joined so.
-        """
-        check_choice("join", "how", how, get_args(How))
-        keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
-        left, right = keys
-        check_type("join", "name", name, str | None, "a string")
-        rules = JoinRules(
-            on=(part_of("join", "on", left), part_of("join", "on", right)),
-            within=_length("within", within),
-            how=how,
-            time=None if time is None else part_of("join", "time", time),
-            late=_length("late", late),
-            ahead=None if ahead is None else _length("ahead", ahead),
-            name=name,
-        )
-        return self._joined(rules)
-
-    def _joined(self, rules: JoinRules) -> Stream[Any, E_co, F_co]:
-        return JoinStreams((self.left, self.right), rules)
-
-
-def _length(argument: str, given: Duration) -> timedelta:
-    return timedelta(seconds=in_seconds("join", argument, given, most=LONGEST))

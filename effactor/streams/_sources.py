@@ -11,19 +11,19 @@ from typing_extensions import override
 
 from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
+from effactor._typevars import A, E, M
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
+from effactor.actors._streamed_replies import CREDITS, free_ask_stream
+from effactor.actors._streamed_replies import Replies as Handle
 from effactor.errors import AskFailed
 from effactor.programs._do import Do, program
 from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
-from effactor.programs._streamed_replies import CREDITS, free_ask_stream
-from effactor.programs._streamed_replies import Replies as Handle
 from effactor.programs._structure import slotted
-from effactor.programs._typevars import A, E, M
-from effactor.streams._concurrent import Throttle
-from effactor.streams._stream import Acknowledge, Chunk, Running, Stream, unacknowledged
+from effactor.streams._running import Acknowledge, Chunk, Running, unacknowledged
+from effactor.streams._stream import Stream, Throttle
 from effactor.topics._topic import Subscription, Topic, subscription_of
 
 

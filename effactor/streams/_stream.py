@@ -3,6 +3,8 @@
 A stream does nothing by itself. `fold`, `to_list`, `for_each` and `to` return programs, which run
 the stream and always close its sources.
 
+The nodes here keep the arguments of the steps. The modules beside this one run them.
+
 Synchronous steps work on iterators, so one step of the program processes many items. The idea comes
 from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 """
@@ -12,177 +14,59 @@ from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextvars import ContextVar
-from typing import Any, Final, Generic, NamedTuple, Never, TypeAlias, final, overload
+from collections.abc import AsyncIterable, AsyncIterator, Callable
+from datetime import timedelta
+from functools import reduce
+from typing import (
+    Any,
+    Generic,
+    Literal,
+    Never,
+    Required,
+    TypedDict,
+    Unpack,
+    final,
+    get_args,
+    overload,
+)
 
-from typing_extensions import override
+from typing_extensions import TypeVar, override
 
-from effactor._arguments import Duration, check_plain, check_type, count, in_seconds
+from effactor import _defaults
+from effactor._arguments import Duration, check_choice, check_plain, check_type, count, in_seconds
+from effactor._typevars import E2, F2, A, A_co, B, E_co, F_co
 from effactor.errors import Timeout
-from effactor.programs._program import X2, X3, Program, X
-from effactor.programs._structure import FunctionValue, a_function, a_program, exception_classes
-from effactor.programs._typevars import E2, F2, A, A_co, B, E_co, F_co
-
-AT_ONCE: Final = 1000
-"""The maximum number of items that a source returns before other programs run."""
-
-
-Chunk: TypeAlias = Iterator[Any]
-"""The items that one pull returns. `Stream` has their type; the steps do not need it."""
-
-Acknowledge: TypeAlias = Callable[[], object]
-"""A function that acknowledges some messages of consumer groups."""
-
-
-def _acknowledge_nothing() -> None:
-    pass
-
-
-def unacknowledged() -> Acknowledge:
-    """Serve as `Running.taken` of a stream whose sources need no acknowledgements."""
-    return _acknowledge_nothing
-
-
-@final
-class AcknowledgeAll:
-    """Acknowledges the messages of several sources."""
-
-    __slots__ = ("parts",)
-
-    def __init__(self, parts: list[Acknowledge]) -> None:
-        self.parts: Final = parts
-
-    def __call__(self) -> None:
-        for acknowledge in self.parts:
-            acknowledge()
-
-
-class AcknowledgeEvents:
-    """Acknowledges the events of a stream agent up to a position."""
-
-    __slots__ = ()
-
-    def __call__(self) -> None:
-        raise NotImplementedError
-
-    def including(self, event: object) -> AcknowledgeEvents:
-        """Return the position after a result of `Running.event`, whose other items are dropped.
-
-        If that would pass over another event, return this position.
-        """
-        raise NotImplementedError
-
-    def reach(self) -> None:
-        """Note that the loop has got these events: if it is left now, they are handled."""
-        raise NotImplementedError
-
-    def read_on(self) -> None:
-        """Note that the loop waits for its next item: if it ends now, its stream has failed."""
-        raise NotImplementedError
-
-    def end_stream(self) -> None:
-        """Note that the stream has ended here, and the loop has handled all its items."""
-        raise NotImplementedError
-
-    def abandon_later(self) -> None:
-        """Note that no step will pass on the events that were taken after the position."""
-        raise NotImplementedError
-
-
-def agent_positions(acknowledge: Acknowledge) -> list[AcknowledgeEvents]:
-    """List the parts of a result of `Running.taken` that concern the events of stream agents."""
-    if isinstance(acknowledge, AcknowledgeAll):
-        return [position for part in acknowledge.parts for position in agent_positions(part)]
-    return [acknowledge] if isinstance(acknowledge, AcknowledgeEvents) else []
-
-
-def end_stream_at(taken: Acknowledge) -> None:
-    """Tell stream agents that a run has ended without a failure, at a result of `Running.taken`."""
-    for position in agent_positions(taken):
-        position.end_stream()
-
-
-def no_event() -> object:
-    """Serve as `Running.event` of a stream whose items do not come from a stream agent's events."""
-    return 0
-
-
-class AgentEvent:
-    """An event of a stream agent, as steps see it.
-
-    Attributes:
-        read_ahead: How many of its items a step has read, and not passed on yet.
-        is_in_batch: Whether a step has put it in a list with the items of other events.
-    """
-
-    read_ahead: int = 0
-    is_in_batch: bool = False
-
-    @property
-    def is_suspect(self) -> bool:
-        """Whether it has failed before. It stays alone, so that it takes no others with it."""
-        raise NotImplementedError
-
-
-def is_suspect(event: object) -> bool:
-    """Tell whether a result of `Running.event` is an event that must be handled alone."""
-    return isinstance(event, AgentEvent) and event.is_suspect
-
-
-class Running(NamedTuple):
-    """One run of a stream.
-
-    Attributes:
-        pull: Returns an iterator of the next items. At the end it returns None, also if it is run
-            again. The iterator may be empty. It takes items from the sources when it is asked for
-            them, and must be exhausted before the next pull.
-        close: Leaves the sources, at any point. A second time it does nothing.
-        taken: Returns a function, to be called once all items that have been taken so far are
-            handled. It acknowledges the messages of consumer groups. The first item of a chunk may
-            count as taken from its pull on.
-        event: Returns the stream agent's event from which the last item was made, for `HANDLED`.
-            It returns 0 if the item comes from no event or from several, and None if the agent's
-            app is stopping.
-    """
-
-    pull: Program[Chunk | None, Any, Any]
-    close: Program[None, Any, Any]
-    taken: Callable[[], Acknowledge] = unacknowledged
-    event: Callable[[], object] = no_event
-
-    def acknowledge(self) -> None:
-        """Acknowledge all items that have been taken so far."""
-        acknowledge_taken = self.taken()
-        acknowledge_taken()
-
-    def end(self) -> None:
-        """Tell stream agents that the run has ended without a failure, and all is handled."""
-        end_stream_at(self.taken())
-
-    def positions_at_cut(self) -> list[AcknowledgeEvents]:
-        """List how far stream agents have come if a step wants nothing after the last item."""
-        event = self.event()
-        return [position.including(event) for position in agent_positions(self.taken())]
-
-    def simplified_for(self, *sources: Running) -> Running:
-        """Return this run with the default `taken` and `event`, where all its sources have them.
-
-        Later steps compare these functions with the defaults, to see what a stream needs.
-        """
-        run = self
-        if all(source.taken is unacknowledged for source in sources):
-            run = run._replace(taken=unacknowledged)
-        if all(source.event is no_event for source in sources):
-            run = run._replace(event=no_event)
-        return run
-
-
-HANDLED: Final[ContextVar[Any]] = ContextVar("effactor_handled", default=None)
-"""The latest event of a stream agent that this task has received: an `AgentEvent`, or None."""
-
-IS_RECOVERING: Final[ContextVar[bool]] = ContextVar("effactor_is_recovering", default=False)
-"""Whether `recover_with` begins a stream, which takes the place of a failed one in its loop."""
+from effactor.programs._do import Do, program
+from effactor.programs._names import name_of_function
+from effactor.programs._program import X2, X3, Composite, Program, Pure, X
+from effactor.programs._structure import (
+    FunctionValue,
+    a_function,
+    a_program,
+    exception_classes,
+    slotted,
+)
+from effactor.streams._combining import MergeMapRun, ZipRun
+from effactor.streams._concurrent import (
+    ConcurrentTraversal,
+    batching,
+    merging,
+    running_each,
+    throttling,
+)
+from effactor.streams._endings import TimedRun, ensuring, refining, taking_while
+from effactor.streams._event_time import LONGEST, Field, part_of
+from effactor.streams._join import IS_JOINED, How, JoinRules, JoinRun
+from effactor.streams._running import (
+    IS_RECOVERING,
+    Acknowledge,
+    Chunk,
+    Running,
+    agent_positions,
+    end_stream_at,
+)
+from effactor.streams._sinks import Sink, run_each, sending
+from effactor.streams._steps import changing, flat_mapping, scanning, taking
 
 
 class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
@@ -263,9 +147,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             ValueError: If *concurrency* is below 1.
         """
         a_plain_function("flat_map", "function", function, "a Stream")
-        if count("flat_map", "concurrency", concurrency) == 1:
-            return FlatMapItems(self, function)
-        return MergeMapItems(self, function, concurrency)
+        return FlatMapItems(self, function, count("flat_map", "concurrency", concurrency))
 
     def traverse(
         self,
@@ -444,9 +326,8 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Raises:
             RuntimeError: If there is no actor system.
         """
-        from effactor_interpreters.runtime.system.actor_system import ActorSystem
-
-        return aiter(ActorSystem._here("async for").items(self))  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+        items: AsyncIterable[A] = _defaults.items_in_current_system(self)
+        return aiter(items)
 
     @override
     def __repr__(self) -> str:
@@ -455,6 +336,546 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
     def describe(self) -> str:
         """Describe the source and the steps in a few words."""
         raise NotImplementedError
+
+
+@slotted
+class After(Stream[A_co, E_co, F_co]):
+    """A stream that processes the items of another stream."""
+
+    source: Stream[Any, Any, Any]
+
+    @override
+    def describe(self) -> str:
+        return f"{self.source.describe()}, {self.step()}"
+
+    def step(self) -> str:
+        """Describe the step in a few words."""
+        raise NotImplementedError
+
+
+@slotted
+class Applying(After[A_co, E_co, F_co]):
+    """A step that calls a function with each item."""
+
+    method = ""  # not annotated, because `slotted` would make it a field
+    """The name of the method of `Stream` that makes this step."""
+
+    function: Callable[..., Any]
+
+    @override
+    def step(self) -> str:
+        return f"{self.method} {name_of_function(self.function)}"
+
+
+@final
+class MapItems(Applying[A_co, E_co, F_co]):
+    """Apply a function to each item."""
+
+    method = "map"
+
+    __slots__ = ()
+
+    @override
+    def begin(self) -> Running:
+        function = self.function
+        # The built-in `map` would treat a StopIteration that the function raises as the end.
+        return changing(self.source.begin(), lambda items: (function(item) for item in items))
+
+
+@final
+class Filter(Applying[A_co, E_co, F_co]):
+    """Keep only some items."""
+
+    method = "filter"
+
+    __slots__ = ()
+
+    @override
+    def begin(self) -> Running:
+        keeps = self.function
+        return changing(self.source.begin(), lambda items: (item for item in items if keeps(item)))
+
+
+@final
+@slotted
+class Scan(Applying[A_co, E_co, F_co]):
+    """Return each result of a fold."""
+
+    method = "scan"
+
+    initial: object
+
+    @override
+    def begin(self) -> Running:
+        return scanning(self.source.begin(), self.function, self.initial)
+
+
+@final
+@slotted
+class Take(After[A_co, E_co, F_co]):
+    """Return the first items only."""
+
+    number: int
+
+    @override
+    def step(self) -> str:
+        return f"take {self.number}"
+
+    @override
+    def begin(self) -> Running:
+        return taking(self.source.begin(), self.number)
+
+
+@final
+@slotted
+class FlatMapItems(Applying[A_co, E_co, F_co]):
+    """Return the items of a stream for each item, from *concurrency* streams at a time."""
+
+    method = "flat_map"
+
+    concurrency: int
+
+    @override
+    def step(self) -> str:
+        text = super(FlatMapItems, self).step()  # noqa: UP008 - `slotted` replaces the class
+        return text if self.concurrency == 1 else f"{text}, {self.concurrency} at once"
+
+    @override
+    def begin(self) -> Running:
+        run = self.source.begin()
+        if self.concurrency == 1:
+            return flat_mapping(run, self._begin_inner)
+        return MergeMapRun(run, self._begin_inner, self.concurrency).running()
+
+    def _begin_inner(self, item: object) -> Running:
+        stream: Stream[Any, Any, Any] = self.function(item)
+        a_stream("flat_map", "the result of function", stream)
+        return stream.begin()
+
+
+@final
+@slotted
+class Merge(Stream[A_co, E_co, F_co]):
+    """Return the items of several streams in order of arrival."""
+
+    streams: tuple[Stream[Any, Any, Any], ...]
+
+    @override
+    def begin(self) -> Running:
+        return merging([stream.begin() for stream in self.streams])
+
+    @override
+    def describe(self) -> str:
+        return " & ".join(f"({stream.describe()})" for stream in self.streams)
+
+
+@final
+@slotted
+class TraverseItems(Applying[A_co, E_co, F_co]):
+    """Run a program for each item."""
+
+    method = "traverse"
+
+    concurrency: int
+    ordered: bool
+
+    @override
+    def step(self) -> str:
+        text = super(TraverseItems, self).step()  # noqa: UP008 - `slotted` replaces the class
+        if self.concurrency != 1:
+            text += f", {self.concurrency} at once"
+        if not self.ordered:
+            text += ", in any order"
+        return text
+
+    def program_for(self, item: object) -> Program[Any, Any, Any]:
+        """Return the program for an item."""
+        return a_program("traverse", "the result of function", self.function(item))
+
+    @override
+    def begin(self) -> Running:
+        run = self.source.begin()
+        if self.concurrency == 1:
+            return running_each(run, self.program_for)
+        return ConcurrentTraversal(
+            run, self.program_for, self.concurrency, is_ordered=self.ordered
+        ).running()
+
+
+@final
+@slotted
+class Batches(After[A_co, E_co, F_co]):
+    """Collect items into lists."""
+
+    size: int
+    within: float | None  # seconds
+
+    @override
+    def step(self) -> str:
+        if self.within:
+            return f"batch {self.size} within {self.within:g} s"
+        return f"batch {self.size}"
+
+    @override
+    def begin(self) -> Running:
+        return batching(self.source.begin(), self.size, self.within)
+
+
+@final
+@slotted
+class Throttle(After[A_co, E_co, F_co]):
+    """Limit the number of items per time."""
+
+    number: int
+    per: float  # seconds
+
+    @override
+    def step(self) -> str:
+        return f"throttle {self.number} per {self.per:g} s"
+
+    @override
+    def begin(self) -> Running:
+        return throttling(self.source.begin(), self.number, self.per)
+
+
+@final
+@slotted
+class ZipItems(Stream[A_co, E_co, F_co]):
+    """Pair the items of two streams by their position."""
+
+    left: Stream[Any, Any, Any]
+    right: Stream[Any, Any, Any]
+
+    @override
+    def begin(self) -> Running:
+        return ZipRun(self.left.begin(), self.right.begin()).running()
+
+    @override
+    def describe(self) -> str:
+        return f"({self.left.describe()}) zip ({self.right.describe()})"
+
+
+@final
+class TakeWhile(Applying[A_co, E_co, F_co]):
+    """End before the first item that is not wanted."""
+
+    method = "take_while"
+
+    __slots__ = ()
+
+    @override
+    def begin(self) -> Running:
+        return taking_while(self.source.begin(), self.function)
+
+
+@final
+@slotted
+class RefineItems(After[A_co, E_co, F_co]):
+    """Turn some exceptions of the earlier steps into failures."""
+
+    classes: tuple[type[BaseException], ...]
+
+    @override
+    def step(self) -> str:
+        return f"refine {', '.join(cls.__name__ for cls in self.classes)}"
+
+    @override
+    def begin(self) -> Running:
+        return refining(self.source.begin(), self.classes)
+
+
+@final
+class RecoverItems(Applying[A_co, E_co, F_co]):
+    """Continue with another stream after a failure."""
+
+    method = "recover_with"
+
+    __slots__ = ()
+
+    @override
+    def begin(self) -> Running:
+        run = self.source.begin()
+        recovery: Callable[[Any], Any] | None = self.function
+
+        @program
+        def switch(
+            function: Callable[[Any], Any], passed_on: Acknowledge, error: object
+        ) -> Do[Chunk, Any, Any]:
+            nonlocal run, recovery
+            yield from run.close  # first, so that the next stream can take over its consumer group
+            for position in agent_positions(passed_on):
+                position.abandon_later()
+            stream: Stream[Any, Any, Any] = function(error)
+            a_stream("recover_with", "the result of function", stream)
+            recovery = None
+            if isinstance(stream, RecoverItems):
+                # This run takes over its work. So a stream that reconnects for ever does not grow.
+                recovery = stream.function
+                stream = stream.source
+            # The later steps may still hold items of the failed stream, which are not handled.
+            token = IS_RECOVERING.set(True)
+            try:
+                run = stream.begin()
+            finally:
+                IS_RECOVERING.reset(token)
+            return iter(())
+
+        def pull(_: None) -> Program[Chunk | None, Any, Any]:
+            function = recovery
+            if function is None:
+                return run.pull
+            passed_on = run.taken()
+            return run.pull.lash(lambda error: switch(function, passed_on, error))
+
+        # Each of them looks the run up anew, because a failure replaces it.
+        return Running(
+            Pure(None).bind(pull),
+            Pure(None).bind(lambda _: run.close),
+            lambda: run.taken(),  # noqa: PLW0108
+            lambda: run.event(),  # noqa: PLW0108
+        )
+
+
+@final
+@slotted
+class EnsureItems(After[A_co, E_co, F_co]):
+    """Run a program when the stream is closed."""
+
+    finalizer: Program[Any, Any, Any]
+
+    @override
+    def step(self) -> str:
+        return "ensure"
+
+    @override
+    def begin(self) -> Running:
+        return ensuring(self.source.begin(), self.finalizer)
+
+
+@final
+@slotted
+class TimedItems(After[A_co, E_co, F_co]):
+    """Fail if the whole stream, or the wait for an item, takes too long."""
+
+    total: float | None  # seconds
+    idle: float | None
+
+    @override
+    def step(self) -> str:
+        limits = {"timeout": self.total, "idle timeout": self.idle}
+        return ", ".join(f"{name} {limit:g} s" for name, limit in limits.items() if limit)
+
+    @override
+    def begin(self) -> Running:
+        return TimedRun(self.source.begin(), self.total, self.idle, self.source.describe).running()
+
+
+B_co = TypeVar("B_co", covariant=True)
+
+
+@final
+@slotted
+class JoinStreams(Stream[A_co, E_co, F_co]):
+    """Return pairs of the items of two streams."""
+
+    sources: tuple[Stream[Any, Any, Any], Stream[Any, Any, Any]]
+    rules: JoinRules
+
+    @override
+    def begin(self) -> Running:
+        token = IS_JOINED.set(True)
+        try:
+            runs = [source.begin() for source in self.sources]
+        finally:
+            IS_JOINED.reset(token)
+        return JoinRun(runs, self.rules).running()
+
+    @override
+    def describe(self) -> str:
+        left, right = (source.describe() for source in self.sources)
+        return f"({left}) & ({right}), {self.step()}"
+
+    def step(self) -> str:
+        """Describe the join in a few words."""
+        return f"{self.rules.how} join within {self.rules.within.total_seconds():g} s"
+
+
+class JoinOptions(TypedDict, total=False):
+    """Keywords of `join`, for its overloads."""
+
+    within: Required[Duration]
+    time: Field | None
+    late: Duration
+    ahead: Duration | None
+    name: str | None
+
+
+@slotted
+class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
+    """Two streams, `a & b`, to merge or join."""
+
+    left: Stream[A_co, E_co, F_co]
+    right: Stream[B_co, E_co, F_co]
+
+    @override
+    def begin(self) -> Running:
+        return Merge((self.left, self.right)).begin()
+
+    @override
+    def describe(self) -> str:
+        return Merge((self.left, self.right)).describe()
+
+    @overload
+    def join(
+        self, on: Field, *, how: Literal["inner"] = "inner", **options: Unpack[JoinOptions]
+    ) -> Stream[tuple[A_co, B_co], E_co, F_co]: ...
+    @overload
+    def join(
+        self, on: Field, *, how: Literal["left"], **options: Unpack[JoinOptions]
+    ) -> Stream[tuple[A_co, B_co | None], E_co, F_co]: ...
+    @overload
+    def join(
+        self, on: Field, *, how: Literal["outer"], **options: Unpack[JoinOptions]
+    ) -> Stream[tuple[A_co | None, B_co | None], E_co, F_co]: ...
+    def join(
+        self,
+        on: Field,
+        *,
+        within: Duration,
+        how: How = "inner",
+        time: Field | None = None,
+        late: Duration = 0,
+        ahead: Duration | None = None,
+        name: str | None = None,
+    ) -> Stream[tuple[Any, Any], E_co, F_co]:
+        """Return pairs of items with the same key and similar times.
+
+        The join of a stream agent's stream with `topic.stream()` is durable: the broker has its
+        events, and each pair counts exactly once. Any other join keeps its items in memory.
+
+        Args:
+            on: The key: the name of a field, or a function of the item. For different keys, a pair
+                of them, for the left and the right stream. An item with the key None has no
+                partner.
+            within: The maximum difference between the times of a pair, in seconds.
+            how: `"left"` also returns items of the left stream without a partner, as a pair with
+                None. `"outer"` does this for both streams.
+            time: The time of an item, as for `hopping`. None for the timestamp of its record in a
+                durable join, and else for the time when it was received.
+            late: How many seconds an item may be behind the latest time of both streams. Later
+                items are dead letters. A durable join counts from its slowest partition.
+            ahead: Seconds by which the time of an item may be after the present, as for `hopping`.
+                None for 900 in a durable join, and else for no limit.
+            name: Name of a durable join, which is part of the names of its topics; None for those
+                of the two topics that it reads.
+
+        Raises:
+            ValueError: If a length is out of range, or a stream of an app cannot be joined so.
+        """
+        check_choice("join", "how", how, get_args(How))
+        keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
+        left, right = keys
+        check_type("join", "name", name, str | None, "a string")
+        rules = JoinRules(
+            on=(part_of("join", "on", left), part_of("join", "on", right)),
+            within=_length("within", within),
+            how=how,
+            time=None if time is None else part_of("join", "time", time),
+            late=_length("late", late),
+            ahead=None if ahead is None else _length("ahead", ahead),
+            name=name,
+        )
+        return self._joined(rules)
+
+    def _joined(self, rules: JoinRules) -> Stream[Any, E_co, F_co]:
+        return JoinStreams((self.left, self.right), rules)
+
+
+def _length(argument: str, given: Duration) -> timedelta:
+    return timedelta(seconds=in_seconds("join", argument, given, most=LONGEST))
+
+
+@slotted
+class Consume(Composite[A_co, E_co, F_co]):
+    """Consume all items of a stream, and always close its sources."""
+
+    stream: Stream[Any, Any, Any]
+
+    @override
+    def expand(self) -> Program[A_co, E_co, F_co]:
+        run = self.stream.begin()
+        start = run.taken()  # to end there acknowledges nothing that steps hold
+
+        def end(result: Any) -> Any:
+            run.end()
+            return result
+
+        consuming = self.consume(run).map(end)
+        if agent_positions(start):  # an interrupt is not the fault of the events that steps have
+            consuming = consuming.on_interrupt(Pure(start).map(end_stream_at))
+        return consuming.ensure(run.close)
+
+    def consume(self, run: Running) -> Program[Any, Any, Any]:
+        """Return the program that consumes the items."""
+        raise NotImplementedError
+
+
+@final
+@slotted
+class Fold(Consume[A_co, E_co, F_co]):
+    """Combine all items into one result."""
+
+    function: Callable[[Any, Any], Any]
+    initial: object
+
+    @override
+    @program
+    def consume(self, run: Running) -> Do[Any, Any, Any]:
+        result = self.initial
+        while (items := (yield from run.pull)) is not None:
+            result = reduce(self.function, items, result)
+            run.acknowledge()
+        return result
+
+
+@final
+class ToList(Consume[A_co, E_co, F_co]):
+    """Return all items in a list."""
+
+    __slots__ = ()
+
+    @override
+    @program
+    def consume(self, run: Running) -> Do[list[object], Any, Any]:
+        collected: list[object] = []
+        while (items := (yield from run.pull)) is not None:
+            collected += items
+            run.acknowledge()
+        return collected
+
+
+@final
+@slotted
+class ForEach(Consume[A_co, E_co, F_co]):
+    """Run a program for each item."""
+
+    function: Callable[[Any], Program[Any, Any, Any]]
+
+    @override
+    def consume(self, run: Running) -> Program[int, Any, Any]:
+        return run_each(self.function, run)
+
+
+@final
+@slotted
+class SendTo(Consume[A_co, E_co, F_co]):
+    """Send each item to a sink."""
+
+    sink: Sink[Any]
+
+    @override
+    def consume(self, run: Running) -> Program[int, Any, Any]:
+        return run_each(sending(self.sink), run)
 
 
 def a_plain_function(where: str, argument: str, value: object, result: str) -> None:
@@ -466,12 +887,3 @@ def a_plain_function(where: str, argument: str, value: object, result: str) -> N
 def a_stream(where: str, argument: str, given: object) -> None:
     """Check that a value is a stream."""
     check_type(where, argument, given, Stream, "a Stream", "; write stream_of(...)")
-
-
-# At the end, because these modules need `Stream`.
-from effactor.streams._combining import MergeMapItems, ZipItems  # noqa: E402
-from effactor.streams._concurrent import Batches, Merge, Throttle, TraverseItems  # noqa: E402
-from effactor.streams._endings import EnsureItems, RecoverItems, RefineItems, TakeWhile, TimedItems  # noqa: E402
-from effactor.streams._join import Both  # noqa: E402
-from effactor.streams._sinks import Fold, ForEach, SendTo, Sink, ToList, sending  # noqa: E402
-from effactor.streams._steps import Filter, FlatMapItems, MapItems, Scan, Take  # noqa: E402

@@ -24,8 +24,8 @@ from effactor._declared import declared_fields
 from effactor._module_names import module_of
 from effactor._quoting import error_text, quoted
 from effactor._type_hints import named, unaliased
+from effactor._typevars import T
 from effactor.errors import Undecodable, Unencodable
-from effactor.programs._typevars import T
 from effactor.topics._reasons import why_changed, why_not
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ import re
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
+from effactor._canonical import canonical
 from effactor._fields import fields, hidden_names_of
 from effactor._quoting import class_of, error_text, one_line, quoted
-from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
     from collections.abc import Callable

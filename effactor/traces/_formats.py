@@ -20,10 +20,10 @@ from uuid import UUID
 
 from returns.primitives.container import BaseContainer
 
+from effactor._canonical import canonical
 from effactor._fields import shown_fields
 from effactor._quoting import class_of, one_line
 from effactor.programs._names import shown
-from effactor.traces._canonical import canonical
 from effactor.traces._record import made_by, sentence
 
 if TYPE_CHECKING:

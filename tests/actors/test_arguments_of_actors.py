@@ -40,9 +40,8 @@ from effactor import (
     pool,
     pure,
 )
-from effactor.actors import CancellationToken, Priority, When
+from effactor.actors import CancellationToken, Priority, When, become, free_ask_stream
 from effactor.errors import ActorNotFound, ActorStopped, UnboundRef
-from effactor.programs import become, free_ask_stream
 
 Words = tuple[str, ...]
 Value = tuple[Callable[[], Any], type[BaseException], Words]

@@ -27,10 +27,9 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import Priority
+from effactor.actors import Priority, become, stash, unbecome, unstash_all
 from effactor.errors import Unhandled
 from effactor.interpreters import Simulation, dry_run, explore, simulate
-from effactor.programs import become, stash, unbecome, unstash_all
 
 
 class Jammed(Exception):

@@ -29,10 +29,9 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import Envelope, Priority
+from effactor.actors import Envelope, Priority, schedule_once, stash, unstash_all
 from effactor.actors._behavior import reads_envelopes
 from effactor.errors import AskTimeout
-from effactor.programs import schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
 

@@ -24,9 +24,9 @@ from effactor import (
     handler,
     program,
 )
+from effactor.actors import stash, unstash_all
 from effactor.errors import AskFailed, HandlerFailed, Unhandled
 from effactor.interpreters import explore
-from effactor.programs import stash, unstash_all
 
 
 class Odd(Exception):

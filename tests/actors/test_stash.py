@@ -29,9 +29,10 @@ from effactor import (
     pure,
     race,
 )
+from effactor.actors import stash, unstash_all
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Failed
 from effactor.interpreters import Simulation, explore, simulate
-from effactor.programs import Fiber, stash, unstash_all
+from effactor.programs import Fiber
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 

@@ -25,9 +25,8 @@ from effactor import (
     handler,
     pool,
 )
-from effactor.actors import MiddlewareContext, Next
+from effactor.actors import MiddlewareContext, Next, stash, unstash_all
 from effactor.errors import ActorStopped, Deadlock, Unhandled
-from effactor.programs import stash, unstash_all
 
 LOG: list[str] = []
 

@@ -38,9 +38,9 @@ from effactor import (
     pure,
     spaced,
 )
-from effactor.actors import When
+from effactor.actors import When, free_ask_stream, schedule_once
 from effactor.interpreters import Durable, Simulation, dry_run, explore, simulate
-from effactor.programs import every, free_ask_stream, schedule_once
+from effactor.programs import every
 from effactor.schedules import fixed
 from effactor.stream_agents import hopping
 from effactor.topics import Subscription, topic

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from effactor import errors, flow
+from effactor._canonical import canonical
 from effactor.errors import ActorNotFound, AskTimeout, Deadlock, NameTaken, Timeout
-from effactor.traces._canonical import canonical
 
 ERRORS: list[Any] = [
     cls

@@ -19,6 +19,7 @@ from effactor import (
     Message,
     Program,
     Succeeded,
+    actors,
     fail,
     free_ask,
     free_call,
@@ -114,7 +115,7 @@ def died(program: Program[Any, Any, Any], answers: dict[Any, Any]) -> Any:
 def test_the_nearest_stub_counts() -> None:
     # From the farthest to the nearest: each one added wins over all before it.
     answers: dict[Any, Any] = {}
-    for answer, key in enumerate([ops.Ask, object, Base, Reserve, Reserve("tea"), TEA], 1):
+    for answer, key in enumerate([actors.Ask, object, Base, Reserve, Reserve("tea"), TEA], 1):
         answers[key] = answer
         assert answered(TEA, answers) == answer
     assert answered(free_ask(CELLAR, Reserve("tea")), answers) == 5
@@ -254,7 +255,7 @@ def test_any_operation_can_be_stubbed() -> None:
     noon = datetime(2026, 1, 1, 12, tzinfo=UTC)
     assert answered(free_now(), {ops.Now: noon}) == noon
     assert answered(free_now(), {free_now(): returning(noon)}) == noon
-    assert answered(free_self(), {ops.Self: SHELF}) == SHELF
+    assert answered(free_self(), {actors.Self: SHELF}) == SHELF
     trace = dry_run(free_now(), answers={ops.Now: noon})
     assert [(record.kind, record.subject) for record in trace] == [
         ("now", None),
@@ -267,14 +268,14 @@ def test_a_lookup_can_fail() -> None:
     error = ActorNotFound("/office")
     lookup = free_lookup("/office")
     assert failed(lookup, {lookup: error}) is error
-    assert failed(lookup, {ops.Lookup: fail(error)}) is error
+    assert failed(lookup, {actors.Lookup: fail(error)}) is error
     assert isinstance(died(lookup, {lookup: KeyError("x")}), KeyError)
 
 
 def test_an_error_of_an_operation_that_cannot_fail_is_a_defect() -> None:
     error = KeyError("x")
-    assert died(free_tell(SHELF, "x"), {ops.Tell: fail(error)}) is error
-    assert isinstance(died(free_tell(SHELF, "x"), {ops.Tell: fail("x")}), Failed)
+    assert died(free_tell(SHELF, "x"), {actors.Tell: fail(error)}) is error
+    assert isinstance(died(free_tell(SHELF, "x"), {actors.Tell: fail("x")}), Failed)
 
 
 NO_ZERO = "has no zero value"

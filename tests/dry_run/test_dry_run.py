@@ -45,10 +45,9 @@ from effactor import (
     pure,
     virtual,
 )
-from effactor.actors import VirtualId
+from effactor.actors import VirtualId, free_ask_stream
 from effactor.errors import ActorNotFound, AskFailed, Livelock, MissingAnswer
 from effactor.interpreters import dry_run
-from effactor.programs import free_ask_stream
 from effactor.traces import TraceRecord, digest
 from effactor_interpreters.dry_run import interpreter
 

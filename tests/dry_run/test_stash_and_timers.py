@@ -8,10 +8,10 @@ from typing import Any
 from common import Tick
 
 from effactor import ActorRef, Do, Succeeded, free_now, free_sleep, program
+from effactor.actors import schedule_once, stash, unstash_all
+from effactor.actors._stash_and_become import UnstashAll
+from effactor.actors._timers import CancelTimer, ScheduleOnce
 from effactor.interpreters import dry_run
-from effactor.programs import schedule_once, stash, unstash_all
-from effactor.programs._stash_and_become import UnstashAll
-from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor.traces import digest
 
 CLOCK: ActorRef[Tick] = ActorRef.at("/clock")

@@ -16,11 +16,11 @@ from effactor import ActorSystem
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
-from effactor_interpreters.durable.sql import commands, inbox, journal, ownership
+from effactor_interpreters.durable.sql import commands, inbox, journal, run_ownership
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.leases import ServerLease
-from effactor_interpreters.durable.sql.ownership import LostRun, Ownership
+from effactor_interpreters.durable.sql.replica_leases import ServerLease
+from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.checkpoints import CheckpointRow
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
-    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.replica_leases import Lease
     from effactor_interpreters.storage.transactions import Transaction
 
 NOW = 100.0
@@ -52,11 +52,11 @@ async def tables(postgres_server: PostgresNode) -> AsyncIterator[Tables]:
 
 
 def join(name: str) -> Transaction[None]:
-    return ownership.join(name, LEASE, is_alone=False)
+    return run_ownership.join(name, LEASE, is_alone=False)
 
 
 def expire(name: str) -> Transaction[object]:
-    return ownership.renew(name, -LEASE)
+    return run_ownership.renew(name, -LEASE)
 
 
 def raise_epoch() -> Transaction[object]:
@@ -71,11 +71,11 @@ def update_with(*events: JournalEvent) -> journal.RunUpdate:
 
 
 def release(wake: float | None = NOW) -> Transaction[float | None]:
-    return ownership.release(OWNED, wake, inbox_read=0, now=NOW)
+    return run_ownership.release(OWNED, wake, inbox_read=0, now=NOW)
 
 
 def refuse() -> Transaction[bool]:
-    return ownership.refuse(OWNED, MISFIT, inbox_read=0, now=NOW, is_suspect=False)
+    return run_ownership.refuse(OWNED, MISFIT, inbox_read=0, now=NOW, is_suspect=False)
 
 
 def end() -> Transaction[object]:
@@ -91,20 +91,20 @@ async def events_after_start(tables: Tables) -> list[JournalEvent]:
 
 
 async def test_a_run_that_has_an_owner_cannot_be_claimed(tables: Tables) -> None:
-    assert await tables.write(ownership.claim("bob", NOW, 1)) == []
+    assert await tables.write(run_ownership.claim("bob", NOW, 1)) == []
 
 
 async def test_of_two_claims_at_once_only_the_first_gets_the_run(tables: Tables) -> None:
     await tables.write(release())
-    first = ownership.claim("ada", NOW, 1)
-    second = ownership.claim("bob", NOW, 1)
+    first = run_ownership.claim("ada", NOW, 1)
+    second = run_ownership.claim("bob", NOW, 1)
     assert await tables.write_during(first, second) == []
     assert await tables.value("SELECT owner FROM effactor_runs") == "ada"
 
 
 async def test_a_claim_raises_the_epoch(tables: Tables) -> None:
     await tables.write(execute("UPDATE effactor_runs SET owner = NULL"))
-    [claim] = await tables.write(ownership.claim("bob", NOW, 1))
+    [claim] = await tables.write(run_ownership.claim("bob", NOW, 1))
     assert claim.ownership == Ownership("r", "bob", 1)
 
 
@@ -112,8 +112,8 @@ LOSSES_OF_THE_OWNER: dict[str, Callable[[], Transaction[object]]] = {
     "release": release,
     "refusal": refuse,
     "end": end,
-    "hand-over": lambda: ownership.leave("ada", NOW, is_orderly=True),
-    "crash": lambda: ownership.leave("ada", NOW, is_orderly=False),
+    "hand-over": lambda: run_ownership.leave("ada", NOW, is_orderly=True),
+    "crash": lambda: run_ownership.leave("ada", NOW, is_orderly=False),
 }
 
 
@@ -125,10 +125,10 @@ async def test_a_run_that_loses_its_owner_gets_a_new_epoch(tables: Tables, how: 
 
 
 async def test_a_takeover_frees_a_run_only_after_the_lease_of_its_owner(tables: Tables) -> None:
-    await tables.write(ownership.take_over(NOW))
+    await tables.write(run_ownership.take_over(NOW))
     assert await tables.value("SELECT owner FROM effactor_runs") == "ada"
     await tables.write(expire("ada"))
-    await tables.write(ownership.take_over(NOW))
+    await tables.write(run_ownership.take_over(NOW))
     assert await tables.value("SELECT owner FROM effactor_runs") is None
 
 
@@ -136,7 +136,7 @@ async def test_a_replica_that_has_checked_its_lease_keeps_it_until_the_commit(
     tables: Tables,
 ) -> None:
     await tables.write(expire("ada"))
-    await tables.write_during(ownership.is_living("ada"), ownership.take_over(NOW))
+    await tables.write_during(run_ownership.is_living("ada"), run_ownership.take_over(NOW))
     assert await tables.value("SELECT owner FROM effactor_runs") == "ada"
 
 
@@ -253,9 +253,9 @@ async def test_a_refused_run_is_stuck_only_when_the_last_other_replica_has_left(
     await tables.write(join("bob"))
     await tables.write(join("eve"))
     await tables.write(refuse())
-    await tables.write(ownership.leave("eve", NOW, is_orderly=True))
+    await tables.write(run_ownership.leave("eve", NOW, is_orderly=True))
     assert await tables.value("SELECT state FROM effactor_runs") == "running"
-    await tables.write(ownership.leave("bob", NOW, is_orderly=True))
+    await tables.write(run_ownership.leave("bob", NOW, is_orderly=True))
     assert await tables.value("SELECT state FROM effactor_runs") == "stuck"
 
 
@@ -269,7 +269,7 @@ async def test_a_takeover_that_makes_a_run_stuck_logs_an_error(
         await tables.write(refuse())
         await tables.write(expire("bob"))
         has_taken_over = asyncio.Event()
-        tables.database.hints.listen(ownership.DUE, has_taken_over.set)
+        tables.database.hints.listen(run_ownership.DUE, has_taken_over.set)
         await lease._renew()  # pyright: ignore[reportPrivateUsage]
         await has_taken_over.wait()
     errors = [record.getMessage() for record in caplog.records if record.levelname == "ERROR"]

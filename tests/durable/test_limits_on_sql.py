@@ -33,7 +33,7 @@ from effactor_interpreters.durable.run_steps import (
     permit_signal,
 )
 from effactor_interpreters.durable.sql import journal
-from effactor_interpreters.durable.sql.ownership import LostRun, Ownership
+from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.storage.transactions import execute
 

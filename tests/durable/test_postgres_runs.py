@@ -19,7 +19,7 @@ from effactor import Do, free_call, free_signal, program, pure
 from effactor._arguments import imported
 from effactor.coordination import Limit
 from effactor.errors import StoreFailed
-from effactor_interpreters.durable.sql import ownership
+from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -211,12 +211,12 @@ async def test_an_idle_replica_reads_few_rows_however_many_runs_wait(
     """
 
     def poll() -> Transaction[int]:
-        yield from ownership.join("idle", 10.0, is_alone=False)
+        yield from run_ownership.join("idle", 10.0, is_alone=False)
         [[before]] = yield from execute(rows_read)
         for _ in range(8):  # from the sixth use of a statement on, Postgres may keep one plan
-            yield from ownership.renew("idle", 10.0)
-            yield from ownership.news("idle")
-            yield from ownership.claim("idle", 1.0, 100)
+            yield from run_ownership.renew("idle", 10.0)
+            yield from run_ownership.news("idle")
+            yield from run_ownership.claim("idle", 1.0, 100)
         [[after]] = yield from execute(rows_read)
         return int(after - before)
 

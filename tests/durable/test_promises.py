@@ -60,6 +60,7 @@ from effactor import (
     virtual,
     zip_,
 )
+from effactor.actors import free_ask_stream
 from effactor.coordination import Queue, Semaphore
 from effactor.errors import (
     HandlerFailed,
@@ -71,7 +72,7 @@ from effactor.errors import (
     UnhandledEffect,
 )
 from effactor.interpreters import Durable
-from effactor.programs import Again, free_ask_stream, step_key
+from effactor.programs import Again, step_key
 from effactor.streams import every, stream_of
 from effactor.topics import free_publish, topic
 

@@ -41,7 +41,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again, every, step_key
-from effactor_interpreters.durable.sql import leases, replica
+from effactor_interpreters.durable.sql import replica, replica_leases
 from effactor_interpreters.durable.sql.inbox import UNREAD_LIMIT
 from effactor_interpreters.storage.transactions import execute
 
@@ -254,7 +254,7 @@ async def test_a_replaced_owner_stores_nothing(rest: Any) -> None:
 @pytest.fixture
 def real_leases(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let simulated replicas renew their leases and watch their clocks, as on Postgres."""
-    monkeypatch.setattr(leases, "SimulatedLease", leases.ServerLease)
+    monkeypatch.setattr(replica_leases, "SimulatedLease", replica_leases.ServerLease)
 
 
 @pytest.mark.search

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
-from effactor_interpreters.durable.sql.leases import ServerLease
-from effactor_interpreters.durable.sql.ownership import Renewal
+from effactor_interpreters.durable.sql.replica_leases import ServerLease
+from effactor_interpreters.durable.sql.run_ownership import Renewal
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import World

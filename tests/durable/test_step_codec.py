@@ -18,8 +18,9 @@ from hypothesis import given, settings
 
 from effactor import Actor, ActorRef, Do, SendOptions, free_ask, free_call, free_tell, program
 from effactor._quoting import class_of
+from effactor.actors import free_join, free_lookup, free_stop
 from effactor.errors import Undecodable, Unencodable
-from effactor.programs import Effect, Program, free_join, free_lookup, free_stop, perform
+from effactor.programs import Effect, Program, perform
 from effactor.topics import free_publish, topic
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec

@@ -19,8 +19,8 @@ from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
 from effactor.programs import Again
 from effactor_interpreters.durable.events import Reaction, RunWait
-from effactor_interpreters.durable.sql import inbox, journal, ownership
-from effactor_interpreters.durable.sql.ownership import refuse
+from effactor_interpreters.durable.sql import inbox, journal, run_ownership
+from effactor_interpreters.durable.sql.run_ownership import refuse
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.values import shown
 
@@ -227,7 +227,7 @@ async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed(
         yield from inbox.send(inbox.NewItem("r", "signal", "again", "null"), 0.0)
         return (yield from refuse(*arguments, **options))
 
-    monkeypatch.setattr(ownership, "refuse", signal_and_refuse)
+    monkeypatch.setattr(run_ownership, "refuse", signal_and_refuse)
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)

@@ -31,7 +31,7 @@ from effactor import (
 from effactor.errors import MissingAnswer, RunStuck
 from effactor.interpreters import crash_sweep, dry_run
 from effactor.programs import Signal
-from effactor.programs._signals import fitted
+from effactor_interpreters.fibers.signal_types import fitted
 
 
 class Verdict(Enum):

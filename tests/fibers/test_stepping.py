@@ -29,9 +29,10 @@ from effactor import (
     race,
     zip_,
 )
+from effactor.actors import Ask
 from effactor.errors import Timeout
 from effactor.interpreters import Request, Stepping, step
-from effactor.programs import Ask, Operation, Sleep, never
+from effactor.programs import Operation, Sleep, never
 
 ref: ActorRef[Any] = ActorRef.at("/a")
 

@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 
 from effactor._quoting import quoted
 from effactor.agents import AgentActor
+from effactor.agents._agent import is_agent
 from effactor.flow import (
     BadFlow,
     Flow,
@@ -28,7 +29,6 @@ from effactor.flow import (
     to_json,
     to_yaml,
 )
-from effactor.flow._flow import is_agent
 from effactor.flow._serialization.documents import is_list, is_mapping
 from effactor.flow._serialization.json_yaml import check_text
 

@@ -47,10 +47,9 @@ from effactor import (
     pool,
     virtual,
 )
-from effactor.actors import CancellationToken, MemoryMailbox, SendOptions
+from effactor.actors import CancellationToken, MemoryMailbox, SendOptions, stash
 from effactor.agents import AgentSystem, Task
 from effactor.errors import ActorStopped, AskCancelled, AskLost, MailboxFull, NotStored, Unhandled
-from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 __all__ = ["engine"]

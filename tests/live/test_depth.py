@@ -20,7 +20,7 @@ DEPTH = 200
 @pytest.fixture(autouse=True)
 def _endless_slice(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let nothing but the depth itself send work through the run queue, as on a fast machine."""
-    monkeypatch.setattr("effactor_interpreters.runtime.state.system.SLICE", 60.0)
+    monkeypatch.setattr("effactor_interpreters.runtime.turns.run_queue.SLICE", 60.0)
     monkeypatch.setattr("effactor_interpreters.runtime.turns.time_slice.SECONDS", 60.0)
 
 

@@ -22,8 +22,7 @@ from effactor import (
     handler,
     pool,
 )
-from effactor.actors import CancellationToken
-from effactor.programs import stash
+from effactor.actors import CancellationToken, stash
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

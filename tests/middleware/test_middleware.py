@@ -28,9 +28,8 @@ from effactor import (
     free_spawn,
     handler,
 )
-from effactor.actors import MiddlewareContext, Next
+from effactor.actors import MiddlewareContext, Next, stash, unstash_all
 from effactor.errors import AskTimeout, Deadlock, HandlerFailed, MessageDropped, Unhandled
-from effactor.programs import stash, unstash_all
 
 
 @dataclass(frozen=True)

@@ -25,10 +25,9 @@ from effactor import (
     recurs,
     spaced,
 )
-from effactor.actors import CancellationToken
+from effactor.actors import CancellationToken, stash, unstash_all
 from effactor.errors import AskCancelled, AskTimeout, MessageDropped, Unhandled
 from effactor.middleware import RateLimitMiddleware, RetryMiddleware
-from effactor.programs import stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -36,11 +36,11 @@ from effactor import (
     race,
     virtual,
 )
+from effactor.actors import stash, unstash_all
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import MessageDropped
 from effactor.flow import agent
 from effactor.interpreters import Simulation, simulate, trace_messages
-from effactor.programs import stash, unstash_all
 
 
 @dataclass(frozen=True)

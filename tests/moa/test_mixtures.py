@@ -13,8 +13,9 @@ from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import AskTimeout, BranchesFailed, Timeout
 from effactor.flow import QuorumResult, agent, pure
+from effactor.flow._mixture_steps import Directed, LayerOutput
 from effactor.interpreters import simulate
-from effactor.moa import Directed, LayerOutput, MoASystem, moa_layer, moa_tree
+from effactor.moa import MoASystem, moa_layer, moa_tree
 
 
 class Says(AgentActor[Any, str]):

@@ -39,10 +39,11 @@ from effactor import (
     scoped,
     traverse,
 )
+from effactor.actors import Ask, AskEphemeral, Stop, Tell
 from effactor.coordination import Queue, Semaphore
 from effactor.errors import NoInterpreter, Timeout
 from effactor.interpreters import dry_run, step
-from effactor.programs import Ask, AskEphemeral, Call, Operation, Sleep, Stop, Tell, acquire_release
+from effactor.programs import Call, Operation, Sleep, acquire_release
 from effactor.streams import stream_of
 
 

@@ -19,10 +19,10 @@ from effactor import (
     VirtualActorRegistry,
     free_tell,
 )
+from effactor.actors import stash
 from effactor.errors import AskLost, Deadlock, MailboxFull, Unencodable
 from effactor.interpreters import RedisMailbox, RedisModel, simulate
 from effactor.middleware import SkipRepeats
-from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.part import topics_of
 

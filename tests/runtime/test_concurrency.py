@@ -37,11 +37,10 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import CancellationToken
+from effactor.actors import CancellationToken, become, stash, unstash_all
 from effactor.actors._spawn_options import Props
 from effactor.errors import ActorStopped, AskCancelled, AskTimeout, Deadlock, MailboxFull
 from effactor.interpreters import explore
-from effactor.programs import become, stash, unstash_all
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

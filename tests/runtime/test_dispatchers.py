@@ -22,9 +22,9 @@ from effactor import (
     handler,
     pure,
 )
+from effactor.actors import stash, unstash_all
 from effactor.errors import HandlerFailed, Unhandled
 from effactor.events import Started
-from effactor.programs import stash, unstash_all
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

@@ -26,6 +26,7 @@ from effactor import (
     pool,
     program,
 )
+from effactor.actors import free_ask_stream, schedule_once, stash, unstash_all
 from effactor.errors import (
     ActorStopped,
     AskTimeout,
@@ -49,7 +50,6 @@ from effactor.events import (
     SystemEvent,
 )
 from effactor.interpreters import Simulation, explore, simulate
-from effactor.programs import free_ask_stream, schedule_once, stash, unstash_all
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -26,6 +26,7 @@ from effactor import (
     Message,
     Program,
     Succeeded,
+    actors,
     bracket,
     fail,
     free_ask,
@@ -337,7 +338,7 @@ def named(path: str) -> str:
 
 def listed(operation: Any) -> list[tuple[Any, ...]]:
     """Describe an operation as its records in a trace do."""
-    if isinstance(operation, ops.AskEphemeral):
+    if isinstance(operation, actors.AskEphemeral):
         return [
             ("spawn", "", operation.actor),
             ("ask", "", operation.message),
@@ -348,16 +349,16 @@ def listed(operation: Any) -> list[tuple[Any, ...]]:
 
 def _listed(operation: Any) -> tuple[Any, ...]:
     match operation:
-        case ops.Ask() | ops.Tell():
-            kind = "ask" if isinstance(operation, ops.Ask) else "tell"
+        case actors.Ask() | actors.Tell():
+            kind = "ask" if isinstance(operation, actors.Ask) else "tell"
             return kind, named(operation.ref.path), operation.message
-        case ops.Stop():
+        case actors.Stop():
             return "stop", named(operation.ref.path), operation.mode
-        case ops.Join():
+        case actors.Join():
             return "join", named(operation.ref.path), None
-        case ops.Lookup():
+        case actors.Lookup():
             return "lookup", operation.path, operation.path
-        case ops.Spawn():
+        case actors.Spawn():
             return "spawn", "", Cell
         case ops.Sleep():
             return "sleep", "", operation.seconds

@@ -34,11 +34,10 @@ from effactor import (
     race,
     virtual,
 )
-from effactor.actors import Full, Inbox, Queued
+from effactor.actors import Full, Inbox, Queued, schedule_once, stash, unstash_all
 from effactor.actors._ref import binding_of
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, MailboxFull, MessageDropped
 from effactor.events import DeadLettered
-from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

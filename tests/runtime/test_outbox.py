@@ -33,6 +33,7 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.actors import stash
 from effactor.errors import StoreFailed, Unencodable
 from effactor.interpreters import (
     Durable,
@@ -43,7 +44,6 @@ from effactor.interpreters import (
     crash_sweep,
     simulate,
 )
-from effactor.programs import stash
 from effactor.topics import free_publish, free_subscribe, topic
 from effactor_interpreters.runtime.outbox import channel_delivery, courier
 from effactor_interpreters.runtime.outbox.part import outbox_of

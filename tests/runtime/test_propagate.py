@@ -23,7 +23,7 @@ from effactor import (
     program,
     virtual,
 )
-from effactor.programs import stash, unstash_all
+from effactor.actors import stash, unstash_all
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -11,8 +11,8 @@ import pytest
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler, virtual
+from effactor.actors import stash
 from effactor.errors import ActorStopped, StoreFailed
-from effactor.programs import stash
 from effactor_interpreters.runtime.handling import shared_commits
 from effactor_interpreters.runtime.persistence.shared_commit import HeldReply
 from effactor_interpreters.runtime.persistence.stores import stores_of

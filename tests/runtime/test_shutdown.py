@@ -25,10 +25,9 @@ from effactor import (
     free_sleep,
     handler,
 )
-from effactor.actors import ShutdownMode, SpawnOptions, When
+from effactor.actors import ShutdownMode, SpawnOptions, When, stash
 from effactor.errors import ActorStopped, HandlerFailed, NameTaken, Unhandled
 from effactor.interpreters import Simulation, explore, simulate
-from effactor.programs import stash
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []

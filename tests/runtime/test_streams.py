@@ -29,7 +29,7 @@ from effactor import (
     race,
     scoped,
 )
-from effactor.actors import CancellationToken
+from effactor.actors import CancellationToken, free_ask_stream
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -41,7 +41,6 @@ from effactor.errors import (
     MailboxFull,
 )
 from effactor.interpreters import Faults, Simulation, dry_run, explore, simulate
-from effactor.programs import free_ask_stream
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

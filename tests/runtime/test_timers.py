@@ -25,9 +25,9 @@ from effactor import (
     handler,
     program,
 )
+from effactor.actors import Timer, schedule_once
+from effactor.actors._timers import CancelTimer, ScheduleOnce
 from effactor.interpreters import Simulation, explore, simulate
-from effactor.programs import Timer, schedule_once
-from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 

@@ -43,6 +43,8 @@ from effactor.actors import (
     RestForOneStrategy,
     SupervisorStrategy,
     VirtualId,
+    free_ask_stream,
+    stash,
 )
 from effactor.errors import (
     ActiveElsewhere,
@@ -53,7 +55,6 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.programs import free_ask_stream, stash
 from effactor_interpreters.runtime.actors.finding import ref_at
 from effactor_interpreters.runtime.system.actor_system import system_of
 

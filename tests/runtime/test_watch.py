@@ -29,8 +29,8 @@ from effactor import (
     handler,
     program,
 )
+from effactor.actors import Unwatch, Watch, stash, unstash_all
 from effactor.interpreters import Simulation, dry_run, explore, simulate
-from effactor.programs import Unwatch, Watch, stash, unstash_all
 
 heard: list[Any] = []
 

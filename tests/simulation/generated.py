@@ -34,9 +34,9 @@ from effactor import (
     pure,
     race,
 )
+from effactor.actors import Timer, schedule_once, stash, unstash_all
 from effactor.coordination import Deferred, Queue, Semaphore
 from effactor.errors import ActorNotFound
-from effactor.programs import Timer, schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation

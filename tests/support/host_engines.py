@@ -20,7 +20,7 @@ import pytest
 
 from effactor import ActorRef, ActorSystem
 from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
-from effactor_interpreters.hosts.engine_interface import Hosts
+from effactor_interpreters.runtime.state.hosts import Hosts
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.simulation.world.outside import SimulatedHost
 

@@ -36,10 +36,10 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.actors._ref import Tell
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
 from effactor.interpreters import Failure, Verdict, crash_sweep
 from effactor.programs import Again, FailedWith, step_key
-from effactor.programs._sending import Tell
 from effactor.schedules import recurs
 from effactor_interpreters.durable.performer import Performer
 

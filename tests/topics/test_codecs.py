@@ -24,9 +24,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from effactor import ActorRef
+from effactor._canonical import canonical
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec, Encoded
-from effactor.traces._canonical import canonical
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -24,10 +24,10 @@ from pydantic import BaseModel
 from returns.result import Failure, Success
 
 from effactor import ActorRef, Do, Message, free_ask, program, pure
+from effactor._canonical import canonical
 from effactor.errors import HandlerFailed
 from effactor.interpreters import Trace
 from effactor.traces import TraceRecord, digest
-from effactor.traces._canonical import canonical
 
 
 @dataclass(frozen=True)
@@ -254,7 +254,7 @@ DIGESTING = """
 from dataclasses import dataclass
 from effactor import ActorRef
 from effactor import free_ask
-from effactor.traces._canonical import canonical
+from effactor._canonical import canonical
 from effactor.traces import digest
 from effactor.traces import TraceRecord
 class Silent: pass

@@ -11,8 +11,8 @@ import pytest
 from common import Point
 from pydantic import BaseModel, Field
 
+from effactor._canonical import canonical
 from effactor._quoting import error_text, quoted
-from effactor.traces._canonical import canonical
 from effactor.traces._record import brief
 
 

@@ -7,7 +7,7 @@ from typing import Any, Never, assert_type
 from vocabulary import Counter, Foreign, Get, Inc, counter
 
 from effactor import Actor, ActorRef, Do, Program, handler, program
-from effactor.programs import Timer, become, schedule_once, stash, unbecome, unstash_all
+from effactor.actors import Timer, become, schedule_once, stash, unbecome, unstash_all
 
 assert_type(stash(), Program[Any])
 assert_type(unstash_all(), Program[int, Never])

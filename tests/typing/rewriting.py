@@ -3,8 +3,9 @@
 from typing import Any, Never, assert_type
 
 from effactor import Effect, Program, handle, on, perform
+from effactor.actors import Ask, Tell
 from effactor.errors import Timeout
-from effactor.programs import Ask, Operation, Sleep, Tell
+from effactor.programs import Operation, Sleep
 
 
 class Sql(Effect[str]):

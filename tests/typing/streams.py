@@ -19,10 +19,9 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import ReplyIterator
+from effactor.actors import Replies, ReplyIterator, free_ask_stream
 from effactor.errors import AskFailed
 from effactor.events import HandlerRaised, Replied, SystemEvent
-from effactor.programs import Replies, free_ask_stream
 
 
 class TornPage(Exception):

@@ -14,7 +14,7 @@ from typing import Any, Final, Generic, TypeAlias
 from typing_extensions import TypeIs
 
 from effactor._quoting import quoted
-from effactor.programs._typevars import T
+from effactor._typevars import T
 
 DocumentPath: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""

@@ -10,8 +10,8 @@ from typing import Any, Final
 from effactor._arguments import check_type, imported
 from effactor._quoting import one_line, quoted
 from effactor.flow._checking import FlowChecker, Problem
+from effactor.flow._errors import BadFlow
 from effactor.flow._flow import AnyFlow, Flow
-from effactor.flow._nodes import BadFlow
 from effactor.flow._serialization.documents import YamlNode, endless_aliases, line_of
 from effactor.flow._serialization.names import Names, registry_of
 from effactor.flow._serialization.reading import (

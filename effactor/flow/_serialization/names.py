@@ -17,6 +17,7 @@ from effactor._arguments import did_you_mean
 from effactor._module_names import public_module
 from effactor._quoting import quoted
 from effactor.flow._flow import is_flow
+from effactor.flow._mixture_steps import LayerOutput, directed, output, result
 from effactor.flow.quorum import QuorumResult
 
 Names: TypeAlias = Mapping[str, Any] | ModuleType
@@ -249,7 +250,5 @@ def registry_of(where: str, names: Names) -> Registry:
 
 def _built_in_objects() -> tuple[object, ...]:
     """List what every registry holds: ordinary types, and the functions of mixtures of agents."""
-    from effactor import moa  # here, because it imports this package
-
-    of_mixtures = (moa.LayerOutput, moa.directed, moa.output, moa.result)
+    of_mixtures = (LayerOutput, directed, output, result)
     return (*_BUILT_IN_TYPES, *_BUILT_IN_ERRORS, QuorumResult, *of_mixtures)

@@ -13,8 +13,10 @@ from typing import Any, Final
 import effactor.flow._constructors as constructors
 from effactor._arguments import did_you_mean
 from effactor._quoting import one_line, quoted
-from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_agent, is_flow
-from effactor.flow._nodes import BadFlow
+from effactor._typevars import T
+from effactor.agents._agent import is_agent
+from effactor.flow._errors import BadFlow
+from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_flow
 from effactor.flow._serialization.documents import (
     DocumentPath,
     endless_data,
@@ -26,7 +28,6 @@ from effactor.flow._serialization.names import Names, Registry, registry_of
 from effactor.flow._serialization.schedule_texts import read_schedule
 from effactor.flow._serialization.writing import FORMAT
 from effactor.flow._step_table import OPTIONAL_FIELDS, STEPS, FieldKind
-from effactor.programs._typevars import T
 
 TOO_DEEP: Final = 'nested too deep; name inner flows under "flows"'
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from effactor._quoting import quoted
-from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
-from effactor.flow._nodes import AgentStep, BadFlow, FlatMapStep
+from effactor.flow._errors import BadFlow
+from effactor.flow._flow import AgentStep, AnyFlow, FlatMapStep, Flow, a_flow, is_flow
 from effactor.flow._serialization.documents import is_json_data, is_list, is_mapping
 from effactor.flow._serialization.names import Names, Registry, qualified_name, registry_of
 from effactor.flow._serialization.schedule_texts import write_schedule

@@ -20,11 +20,12 @@ from typing import TYPE_CHECKING, Any, Final, final
 from typing_extensions import override
 
 from effactor._quoting import class_of
+from effactor.actors._ref import Ask, Tell
+from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._names import name_of_function
-from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import in_words
 from effactor.topics._operations import Publish
 from effactor_interpreters.runtime.state.parts import Instruments, Part, Reading

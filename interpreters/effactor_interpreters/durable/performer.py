@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from effactor._arguments import check_callable, check_type
 from effactor._quoting import class_of, error_text
 from effactor.actors._envelope import SendOptions
-from effactor.actors._ref import binding_of
+from effactor.actors._ref import Ask, Tell, binding_of
+from effactor.actors._sending import AskEphemeral
 from effactor.actors._virtual import ROOT, Address
 from effactor.errors import (
     HandlerFailed,
@@ -30,7 +31,6 @@ from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._scopes import KeyedWork, KeyScope
-from effactor.programs._sending import Ask, AskEphemeral, Tell
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.metrics import run_metrics_of

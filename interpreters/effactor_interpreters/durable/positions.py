@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor.errors import Timeout
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind, JournalEntry
-    from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 PAUSE: Final = "~"
 TIMEOUT: Final = "^"

@@ -20,10 +20,10 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._quoting import class_of, quoted
+from effactor.actors._ref import Tell
 from effactor.errors import NoInterpreter, Unencodable
 from effactor.programs._names import name_of
 from effactor.programs._runs import ReportProgress
-from effactor.programs._sending import Tell
 from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable import positions
@@ -40,6 +40,7 @@ from effactor_interpreters.durable.signal_values import SignalValues, UnusableSi
 from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
 from effactor_interpreters.fibers.coordination import SET_ASIDE
+from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
 from effactor_interpreters.storage.values import is_same_digest
 
@@ -50,11 +51,11 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind
+    from effactor_interpreters.durable.journal_comparison import ReactionRecorder
     from effactor_interpreters.durable.positions import NumberedBranch
-    from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
     from effactor_interpreters.durable.traces import RunTrace
-    from effactor_interpreters.fibers.stepping import Request
-    from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.fibers.own_interpreters import Request
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.storage.values import Values
 
 _INSTEAD: Final = (
@@ -269,7 +270,9 @@ class Requests:
             self._begin_step(request, branch)
         elif kind is operations.Sleep:
             self._begin_sleep(request, branch)
-        elif kind is operations.Signal or kind is ReservedSignal:
+        elif kind is operations.Signal:
+            self._begin_users_wait(request, branch)
+        elif kind is ReservedSignal:
             self._begin_wait(request, branch)
         elif kind is operations.Patched:
             request.answer(self._recorder.patched(operation.name))
@@ -383,6 +386,14 @@ class Requests:
 
         request.began = timer.text, self._run.event.at
         request.on_cancel = cancel
+
+    def _begin_users_wait(self, request: Request, branch: NumberedBranch) -> None:
+        try:
+            check_signal_type(cast("operations.Signal[Any]", request.operation))
+        except (TypeError, ImportError) as error:
+            request.die(error)
+        else:
+            self._begin_wait(request, branch)
 
     def _begin_wait(self, request: Request, branch: NumberedBranch) -> None:
         name: str = request.operation.name

@@ -16,14 +16,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable, Unencodable
-from effactor.programs._signals import Signal, fitted
+from effactor.programs._signals import Signal
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.fibers.coordination import SET_ASIDE
+from effactor_interpreters.fibers.signal_types import fitted
 
 if TYPE_CHECKING:
     from effactor.programs._operation import Operation
     from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
+    from effactor_interpreters.durable.journal_comparison import ReactionRecorder
     from effactor_interpreters.storage.values import Values
 
 

@@ -53,9 +53,9 @@ from effactor_interpreters.durable.events import (
     TimeoutRank,
     to_json,
 )
+from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.performer import LOG, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.reaction_recorder import ReactionRecorder
 from effactor_interpreters.durable.requests import Requests, derived
 from effactor_interpreters.durable.restarts import FailureOrigins
 from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
@@ -63,7 +63,7 @@ from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.stepping import Stepping, requesting_table
+from effactor_interpreters.fibers.own_interpreters import Stepping, requesting_table
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -79,7 +79,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
-    from effactor_interpreters.fibers.stepping import Request
+    from effactor_interpreters.fibers.own_interpreters import Request
 
 DAMAGED: Final = "its journal is damaged; restore the file, or cancel the run by force"
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})

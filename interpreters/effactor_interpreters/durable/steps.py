@@ -8,10 +8,11 @@ from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from effactor._quoting import class_of, quoted
+from effactor.actors._ref import Ask, Join, Stop, Tell
+from effactor.actors._sending import AskEphemeral
+from effactor.actors._spawn_stop_join import Lookup
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
-from effactor.programs._sending import Ask, AskEphemeral, Tell
-from effactor.programs._spawn_stop_join import Join, Lookup, Stop
 from effactor.topics._operations import Publish, Subscribers
 
 if TYPE_CHECKING:

@@ -27,7 +27,7 @@ from effactor._arguments import check_type
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, ExitOf, Named
-from effactor.programs._retries_and_timeouts import RetryAttempt
+from effactor.programs._retries import RetryAttempt
 from effactor_interpreters.fibers.context_variables import (
     UNSET,
     Carried,

@@ -22,10 +22,10 @@ from effactor.coordination._semaphore import (
     counted,
 )
 from effactor.programs._exits import FailedWith
-from effactor.programs._signals import fitted
 from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
+from effactor_interpreters.fibers.signal_types import check_signal_type, fitted
 
 if TYPE_CHECKING:
     from collections import OrderedDict
@@ -208,6 +208,7 @@ def queue_get(operation: QueueGet[Any], fiber: Fiber) -> Any:
 
 def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     """Take the next signal. It is not in `COORDINATION`, because `step` leaves it to its caller."""
+    check_signal_type(operation)
     queue = fiber.owner.coordination.signals(operation.name)
     rules: QueueRules[WaitInLine] = fiber.owner.coordination.of(queue)
     while rules.items:

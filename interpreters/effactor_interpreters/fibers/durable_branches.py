@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from effactor.errors import Timeout
     from effactor.programs._program import AnyProgram
-    from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 
 class DurableBranch(Protocol):

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor.errors import Deadlock, FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._fork_and_join import Fiber as ForkHandle
-from effactor.programs._fork_and_join import Fork, InterruptFiber, JoinFiber, WaitFiber
+from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFiber
 from effactor.programs._names import name_of
+from effactor.programs._program import Fork
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork, StartFork
-from effactor.streams._stream import AgentEvent
+from effactor.streams._running import AgentEvent
 from effactor_interpreters.fibers.exception_notes import lost, together
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.outcomes import SUSPENDED

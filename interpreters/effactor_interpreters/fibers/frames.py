@@ -24,16 +24,22 @@ from effactor.programs._program import (
     Attempt,
     Catch,
     Composite,
+    Delayed,
+    Ensure,
     ExitOf,
     FlatMap,
     Handle,
     Lash,
     Named,
+    OnInterrupt,
     Pure,
     Refine,
+    Repeat,
+    Retry,
+    Uninterruptible,
 )
-from effactor.programs._resources import Bracket, Ensure, OnInterrupt, Scoped, Uninterruptible
-from effactor.programs._retries_and_timeouts import RetryAttempt
+from effactor.programs._resources import Bracket, Scoped
+from effactor.programs._retries import RetryAttempt, expand_delayed, expand_repeat, expand_retry
 from effactor_interpreters.fibers.effects import HandlerLevel, RewritingTable
 from effactor_interpreters.fibers.exception_notes import lost, note, set_context
 from effactor_interpreters.fibers.outcomes import (
@@ -153,6 +159,9 @@ Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Fra
 
 ENTRIES: Entries = {
     Lash: lambda _fiber, node, frames: (node.source, (LASH, node.function, frames)),
+    Retry: lambda _fiber, node, frames: (expand_retry(node), frames),
+    Repeat: lambda _fiber, node, frames: (expand_repeat(node), frames),
+    Delayed: lambda _fiber, node, frames: (expand_delayed(node), frames),
     RetryAttempt: lambda _fiber, node, frames: (node.source, (RETRY, node.function, frames)),
     Catch: lambda _fiber, node, frames: (node.source, (CATCH, node, frames)),
     Attempt: lambda _fiber, node, frames: (node.source, (ATTEMPT, None, frames)),

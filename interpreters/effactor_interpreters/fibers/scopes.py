@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Any, final
 from typing_extensions import override
 
 from effactor.programs._operation import InternalOperation
-from effactor.programs._program import AnyProgram, Composite, Program, Pure
-from effactor.programs._resources import Ensure
+from effactor.programs._program import AnyProgram, Composite, Ensure, Program, Pure
 
 if TYPE_CHECKING:
     from collections.abc import Callable

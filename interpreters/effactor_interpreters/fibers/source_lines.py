@@ -10,7 +10,7 @@ from pathlib import Path
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import effactor
+import effactor._quoting as a_module_of_effactor
 import effactor_interpreters
 
 if TYPE_CHECKING:
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 
 OWN_FOLDERS: Final = tuple(
-    str(Path(file).parent) + os.sep for file in (effactor.__file__, effactor_interpreters.__file__)
+    str(Path(module.__file__ or "").parent) + os.sep
+    for module in (a_module_of_effactor, effactor_interpreters)
 )
 """The folders of effactor's own code. Reports leave their frames out, and show the user's."""
 

@@ -17,6 +17,7 @@ from datetime import UTC, datetime
 from typing import Any, Final, Never, cast, overload
 
 from effactor._quoting import quoted
+from effactor._typevars import A
 from effactor.errors import Deadlock, Failed, HandlerFailed
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._effects import Perform, is_effect_class
@@ -24,7 +25,6 @@ from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import a_program
-from effactor.programs._typevars import A
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.exception_notes import note_path

@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Protocol, 
 
 from typing_extensions import override
 
-from effactor_interpreters.hosts.engine_interface import LinkPacket
-from effactor_interpreters.hosts.packets import pack, unpack
 from effactor_interpreters.hosts.pickling import Copier
+from effactor_interpreters.runtime.state.hosts import LinkPacket
+from effactor_interpreters.runtime.state.packets import pack, unpack
 from effactor_interpreters.runtime.state.replies import Wait, settle
 
 if TYPE_CHECKING:
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import ActorRef
     from effactor.programs._scopes import KeyScope
-    from effactor_interpreters.hosts.engine_interface import Buffer, Pipe
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.hosts import Buffer, Pipe
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.turns.turn import Waiter
 

@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._scopes import CheckpointId
     from effactor_interpreters.hosts.calls import Answer, CallLink
-    from effactor_interpreters.hosts.engine_interface import LinkPacket
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 
 # ---------------------------------------------------------------- keys

@@ -25,8 +25,8 @@ from effactor_interpreters.storage.values.layouts import Layout, layout_of, set_
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 
 if TYPE_CHECKING:
-    from effactor_interpreters.hosts.engine_interface import LinkPacket
     from effactor_interpreters.hosts.pickling import Copier
+    from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 
 class _ErrorPart(NamedTuple):

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from effactor.topics._metadata import MessageMetadata
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.hosts.calls import Answer
-    from effactor_interpreters.hosts.engine_interface import Hosts, LinkPacket, RunningHost
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
     from effactor_interpreters.runtime.state.system import System
 
 _NUMBERS_OF_A_HOST: Final = 1_000_000

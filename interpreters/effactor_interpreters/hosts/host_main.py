@@ -21,8 +21,8 @@ import threading
 from multiprocessing import spawn
 from typing import Final
 
-from effactor_interpreters.hosts.engine_interface import LinkPacket
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe
+from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 IGNORED_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 """The home starts a host with these blocked, so that they cannot end it before `main` runs."""

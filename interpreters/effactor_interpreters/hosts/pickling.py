@@ -17,12 +17,12 @@ from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._virtual import Address
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error
-from effactor_interpreters.hosts.packets import PROTOCOL, PacketWriter, unpack
 from effactor_interpreters.runtime.asking.streamed_reply import END
+from effactor_interpreters.runtime.state.packets import PROTOCOL, PacketWriter, unpack
 
 if TYPE_CHECKING:
     from effactor_interpreters.hosts.calls import CallLink
-    from effactor_interpreters.hosts.engine_interface import LinkPacket
+    from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 ClassTable: TypeAlias = dict[int, object]
 """The classes of a script that have travelled over a link, by their numbers."""

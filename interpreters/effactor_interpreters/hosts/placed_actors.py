@@ -1,4 +1,4 @@
-"""The home's end: `ActorProxy`, the actor at home, and `Placement`, the hosts of one dispatcher.
+"""The home's end: `ActorProxy`, the actor at home, and `HostPlacement`, a dispatcher's hosts.
 
 A proxy forwards each hook and message to the object on a host, and waits. So restarts, pools,
 middleware, and virtual and persistent actors need almost no code for hosts.
@@ -16,6 +16,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast, final
 
 from typing_extensions import override
@@ -40,18 +41,18 @@ if TYPE_CHECKING:
     from effactor.actors._ref import HowToStop
     from effactor.actors._spawn_options import Props
     from effactor.actors._supervision import StopPolicy
-    from effactor_interpreters.hosts.engine_interface import Hosts
     from effactor_interpreters.hosts.host import CreatedObject
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.hosts import Hosts
     from effactor_interpreters.runtime.state.system import System
 
 _KEPT: Final = ("__effactor_props__", "__effactor_persistent__", "__effactor_runs_tasks__")
 """The attributes that the class of a proxy takes from the class of its object."""
 
 
-class Placement:
+class HostPlacement:
     """The hosts of one dispatcher in one system. An actor goes to the one that has the fewest."""
 
     def __init__(self, system: System, hosts: Hosts) -> None:
@@ -61,7 +62,14 @@ class Placement:
         self.links: list[ToHost] = []  # also those whose hosts have yet to exit
         self._classes: dict[object, type[ActorProxy]] = {}
 
-    def proxy_class(self, kind: Any) -> type[ActorProxy]:
+    def proxy_factory(
+        self, factory: Callable[[], Any], check: Callable[[Any], None] | None
+    ) -> Callable[[], ActorProxy]:
+        """Return the factory of a proxy for the object that *factory* makes on a host."""
+        kind = factory.func if isinstance(factory, partial) else factory
+        return partial(self._proxy_class(kind), self, factory, check)
+
+    def _proxy_class(self, kind: Any) -> type[ActorProxy]:
         """Return the class of the proxies for a class, or for a function that makes actors."""
         is_class = hasattr(kind, "__effactor_behavior__")
         title: str = getattr(kind, "__name__", "Actor").strip("<>")
@@ -91,6 +99,11 @@ class Placement:
         """Let all hosts end."""
         for link in self.links:
             link.close()
+
+    async def wait(self) -> None:
+        """Wait until the hosts have ended, with their exit hooks."""
+        if self.links:
+            await asyncio.wait([link.task for link in self.links])
 
 
 def _may_hang(link: ToHost) -> bool:
@@ -147,7 +160,7 @@ class ActorProxy(Actor[Any]):
 
     def __init__(
         self,
-        placement: Placement,
+        placement: HostPlacement,
         factory: Callable[[], object],
         check: Callable[[Actor[Any]], None] | None,
     ) -> None:

@@ -15,15 +15,19 @@ import sys
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Final, final
+from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
 from effactor._arguments import Duration
 from effactor._quoting import quoted
 from effactor_interpreters.hosts import host_main
-from effactor_interpreters.hosts.engine_interface import Hosts, LinkPacket, RunningHost
+from effactor_interpreters.hosts.placed_actors import HostPlacement
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
+from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.system import System
 
 _MAIN: Final = (
     "import sys; sys.path[:] = sys.argv[3:]; "
@@ -68,6 +72,14 @@ class ProcessHosts(Hosts):
     ) -> None:
         super().__init__(size, grace_period=grace_period, handler_timeout=handler_timeout)
         self._env = {} if env is None else _checked_env(env)
+
+    @override
+    def placement(self, system: System) -> HostPlacement:
+        """Make what places the actors of a system on such hosts.
+
+        :meta private:
+        """
+        return HostPlacement(system, self)
 
     @override
     async def start(self) -> RunningHost:

@@ -21,13 +21,17 @@ import os
 import sys
 from importlib import import_module
 from threading import Thread, current_thread
-from typing import Any, Final, NamedTuple, TypeAlias, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
 
 from typing_extensions import override
 
 from effactor._arguments import Duration, imported, in_seconds
-from effactor_interpreters.hosts.engine_interface import Buffer, Hosts, LinkPacket, RunningHost
-from effactor_interpreters.hosts.packets import PIECE, ArrivingBuffer, pieces_of, view_of
+from effactor_interpreters.hosts.placed_actors import HostPlacement
+from effactor_interpreters.runtime.state.hosts import Buffer, Hosts, LinkPacket, RunningHost
+from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, pieces_of, view_of
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.system import System
 
 _BYTES_OF_A_CALL: Final = 4 * PIECE
 
@@ -218,6 +222,14 @@ class RayHosts(Hosts):
         self._ray = imported("RayHosts", "ray", "Ray", "ray")
         self._options = {"num_cpus": 1, "scheduling_strategy": "SPREAD", **ray_options}
         self._class = self._ray.remote(**self._options, max_restarts=0)(EffactorHost)
+
+    @override
+    def placement(self, system: System) -> HostPlacement:
+        """Make what places the actors of a system on such hosts.
+
+        :meta private:
+        """
+        return HostPlacement(system, self)
 
     @override
     async def start(self) -> RunningHost:

@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final, NamedTuple, final
 
-from effactor_interpreters.hosts.engine_interface import Buffer, LinkPacket
-from effactor_interpreters.hosts.packets import PIECE, ArrivingBuffer, view_of
+from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
+from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, view_of
 
 _PACKET_HEADER: Final = struct.Struct("!QI")  # the size of the pickle, and the number of buffers
 _BUFFER_HEADER: Final = struct.Struct("!Q?")  # the size, and whether it is read-only

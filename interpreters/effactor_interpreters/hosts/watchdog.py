@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Final, final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.hosts.engine_interface import Hosts
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
+    from effactor_interpreters.runtime.state.hosts import Hosts
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle
 
 _TICKS: Final = 10
 """A limit is counted in so many timers, one after another. A blocked home delays only one."""

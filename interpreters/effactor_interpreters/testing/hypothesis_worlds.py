@@ -20,9 +20,9 @@ from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import override
 
 from effactor._arguments import Duration, to_seconds
+from effactor._typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
-from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,

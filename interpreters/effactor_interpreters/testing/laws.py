@@ -20,10 +20,10 @@ from hypothesis import strategies as st
 from typing_extensions import override
 
 from effactor._arguments import check_type, count
+from effactor._canonical import canonical
 from effactor.programs import Operation, Program, fail, free_log, free_sleep, handle, pure
 from effactor.programs._program import AnyProgram
 from effactor.programs._structure import a_program
-from effactor.traces._canonical import canonical
 from effactor_interpreters.simulation.scenario.run import simulate
 
 if TYPE_CHECKING:

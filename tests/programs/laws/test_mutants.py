@@ -255,7 +255,7 @@ MUTANTS = [
     Mutant(
         "a delay is not waited for",
         "schedules",
-        "effactor.programs._retries_and_timeouts",
+        "effactor.programs._retries",
         "if sleep.seconds > 0:",
         "if sleep.seconds > 1:",
     ),

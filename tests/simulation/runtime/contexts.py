@@ -21,9 +21,8 @@ from effactor import (
     pool,
     program,
 )
-from effactor.actors import Cancellable
+from effactor.actors import Cancellable, schedule_once, stash, unstash_all
 from effactor.errors import AskFailed, BranchesFailed, UnknownActors
-from effactor.programs import schedule_once, stash, unstash_all
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry, Life

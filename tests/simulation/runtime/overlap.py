@@ -15,8 +15,8 @@ from simulation.runtime.messages import Job
 from simulation.runtime.workers import Overlapping, Two, Worker
 
 from effactor import Do, MemoryMailbox, OneForOneStrategy, handler, pool, program
+from effactor.actors import free_ask_stream
 from effactor.errors import HandlerFailed
-from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.play import Play

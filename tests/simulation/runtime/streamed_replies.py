@@ -12,8 +12,8 @@ from simulation.runtime.overlap import Items, Producer, TwoProducers
 from simulation.runtime.workers import Worker
 
 from effactor import Do, MemoryMailbox, free_sleep, handler, pool, program, race, scoped
+from effactor.actors import free_ask_stream
 from effactor.errors import AskCancelled, Deadlock
-from effactor.programs import free_ask_stream
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry

@@ -12,9 +12,9 @@ import pytest
 from worlds import World
 
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, free_sleep, handler, pool, pure
+from effactor.actors import stash, unstash_all
 from effactor.errors import ActorStopped, AskTimeout, Deadlock
 from effactor.interpreters import Simulation, explore, simulate
-from effactor.programs import stash, unstash_all
 
 
 class Plain(Actor[Any]):

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from conformance.recording import LiveRecording, Occurrence
 from effactor import Program
+from effactor._canonical import canonical
 from effactor._quoting import quoted
 from effactor.errors import EffactorError
 from effactor.interpreters import Run
-from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.state.system_messages import START, StopRequest, SystemMessage
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices

@@ -11,8 +11,8 @@ from dataclasses import asdict, astuple, dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from effactor import ActorSystem, events
+from effactor._canonical import canonical
 from effactor._quoting import quoted
-from effactor.traces._canonical import canonical
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

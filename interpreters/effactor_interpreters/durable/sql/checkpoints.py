@@ -12,7 +12,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
 
-from effactor_interpreters.durable.sql.ownership import LostRun
+from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.checkpoints import COLUMNS, FIRST_WRITE_COUNTS
 from effactor_interpreters.storage.transactions import execute
@@ -20,8 +20,8 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.durable.sql.leases import Lease
-    from effactor_interpreters.durable.sql.ownership import Ownership
+    from effactor_interpreters.durable.sql.replica_leases import Lease
+    from effactor_interpreters.durable.sql.run_ownership import Ownership
     from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction

@@ -14,7 +14,7 @@ from effactor_interpreters.durable.sql.journal import (
     write_events,
     write_starts,
 )
-from effactor_interpreters.durable.sql.ownership import wake_up
+from effactor_interpreters.durable.sql.run_ownership import wake_up
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 

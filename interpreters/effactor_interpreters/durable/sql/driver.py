@@ -47,8 +47,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.sql.engine_steps import EngineSteps
     from effactor_interpreters.durable.sql.inbox import InboxItem, StoredItem
-    from effactor_interpreters.durable.sql.leases import Lease
-    from effactor_interpreters.durable.sql.ownership import Claim
+    from effactor_interpreters.durable.sql.replica_leases import Lease
+    from effactor_interpreters.durable.sql.run_ownership import Claim
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
     from effactor_interpreters.storage.database import Database

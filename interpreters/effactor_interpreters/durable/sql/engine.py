@@ -24,11 +24,11 @@ from effactor_interpreters.durable.sql import (
 )
 from effactor_interpreters.durable.sql.engine_steps import end_by_force
 from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
-from effactor_interpreters.durable.sql.leases import SimulatedLease
-from effactor_interpreters.durable.sql.ownership import DUE, ENDED
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.replica import RETRY_PAUSE, Replica
+from effactor_interpreters.durable.sql.replica_leases import SimulatedLease
 from effactor_interpreters.durable.sql.results import Results
+from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED
 from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.postgres import PostgresDatabase
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.sql.inbox import InboxItem
     from effactor_interpreters.durable.sql.journal import Page
-    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.replica_leases import Lease
     from effactor_interpreters.durable.sql.statuses import Relatives
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.runtime.state.replicas import ReplicaState

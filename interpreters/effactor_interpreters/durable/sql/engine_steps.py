@@ -41,7 +41,7 @@ from effactor_interpreters.durable.run_steps import (
 from effactor_interpreters.durable.sql import children, commands, inbox
 from effactor_interpreters.durable.sql.children import ChildStart
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.ownership import DUE, LostRun, Ownership
+from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
 from effactor_interpreters.storage.transactions import execute_many
 
 if TYPE_CHECKING:

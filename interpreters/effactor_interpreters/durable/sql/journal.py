@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
-from effactor_interpreters.durable.sql.ownership import LostRun
+from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from effactor_interpreters.durable.programs import ProgramCall
-    from effactor_interpreters.durable.sql.ownership import Ownership
+    from effactor_interpreters.durable.sql.run_ownership import Ownership
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction

@@ -20,12 +20,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.sql import ownership
+from effactor_interpreters.durable.sql import run_ownership
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.durable.sql.ownership import Claim
+    from effactor_interpreters.durable.sql.run_ownership import Claim
     from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.database import Database
 
@@ -98,14 +98,14 @@ class Probation:
                 seconds = self._turn_ends - self._world.clock()
                 await asyncio.wait_for(self._turn_is_empty.wait(), seconds)
         if self._in_turn:
-            clear = partial(ownership.clear_strikes, self._replica, list(self._in_turn))
+            clear = partial(run_ownership.clear_strikes, self._replica, list(self._in_turn))
             with suppress(StoreFailed):  # a strike too many only makes them come first
                 await self._database.write(clear, is_one_statement=True, is_repeatable=True)
 
     async def _begin_turn(self, group: list[_Suspect]) -> None:
         runs = [suspect.claim.ownership.run for suspect in group]
         with suppress(StoreFailed):  # the runs report it when they write
-            count = partial(ownership.count_strikes, self._replica, runs)
+            count = partial(run_ownership.count_strikes, self._replica, runs)
             await self._database.write(count, is_one_statement=True)
         self._in_turn = dict.fromkeys(runs)
         self._turn_is_empty.clear()

@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.sql import commands, journal, ownership
+from effactor_interpreters.durable.sql import commands, journal, run_ownership
 from effactor_interpreters.durable.sql.driver import CLOCK_ERROR, Evicted, SqlDriver
 from effactor_interpreters.durable.sql.engine_steps import EngineSteps
-from effactor_interpreters.durable.sql.ownership import DUE, ENDED, Claim, LostRun, Ownership
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.probation import KILLS_ITS_PROCESS, MAX_STRIKES, Probation
+from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, Claim, LostRun, Ownership
 from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.store import LeaseLost
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Environment, StartedRun
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.programs import ProgramCall
-    from effactor_interpreters.durable.sql.leases import Lease
+    from effactor_interpreters.durable.sql.replica_leases import Lease
     from effactor_interpreters.durable.sql.results import Results
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.storage.database import Database
@@ -175,7 +175,7 @@ class Replica:
         """Raise `LeaseLost` if the lease has ended. In another database, by the own clock alone."""
         is_valid = self.lease.is_valid()
         if is_valid and database is self.database:
-            is_valid = yield from ownership.is_living(self.lease.name)
+            is_valid = yield from run_ownership.is_living(self.lease.name)
         if not is_valid:
             raise LeaseLost(self)
 
@@ -206,7 +206,7 @@ class Replica:
     async def _poll(self) -> float:
         """Deliver news and claim runs; return the seconds until the next run is due."""
         self._next_wake = math.inf
-        news = await self.database.read(partial(ownership.news, self.lease.name))
+        news = await self.database.read(partial(run_ownership.news, self.lease.name))
         for run, count in news.inbox_counts.items():
             self.item_arrived(run, count)
         if news.next_wake is None or self._is_leaving or not self.lease.is_valid():
@@ -239,7 +239,7 @@ class Replica:
         self._is_full = True
 
     async def _claim(self, most: int) -> list[Claim]:
-        claim = partial(ownership.claim, self.lease.name, self.now() + CLOCK_ERROR, most)
+        claim = partial(run_ownership.claim, self.lease.name, self.now() + CLOCK_ERROR, most)
         try:
             return await self.database.write(claim, is_one_statement=True)
         except CommitUnknown:
@@ -358,13 +358,15 @@ class Replica:
                     page = await self.retrying(run, read_all)
         # An operator has ended the run by force since the claim.
         if page.events and page.events[-1].kind == "end":
-            with_fence = partial(self.database.write, partial(ownership.fence, claim.ownership))
+            with_fence = partial(self.database.write, partial(run_ownership.fence, claim.ownership))
             await self.retrying(run, with_fence)
         return page.events
 
     async def _release(self, driver: SqlDriver, wake: float | None) -> None:
         def release() -> Transaction[float | None]:
-            return ownership.release(driver.claim.ownership, wake, driver.inbox_read, self.now())
+            return run_ownership.release(
+                driver.claim.ownership, wake, driver.inbox_read, self.now()
+            )
 
         write = partial(self.database.write, release, is_one_statement=True, is_repeatable=True)
         stored_wake = await self.retrying(driver.run, write)
@@ -387,7 +389,9 @@ class Replica:
             owned = update.ownership
             seen = driver.inbox_count
             return (
-                yield from ownership.refuse(owned, error, seen, self.now(), is_suspect=is_suspect)
+                yield from run_ownership.refuse(
+                    owned, error, seen, self.now(), is_suspect=is_suspect
+                )
             )
 
         try:

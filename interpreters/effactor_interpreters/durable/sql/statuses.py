@@ -12,7 +12,7 @@ from effactor_interpreters.durable.engine import RunStatus, State, decode_progre
 from effactor_interpreters.durable.events import RunWait
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.journal import UNREAD
-from effactor_interpreters.durable.sql.ownership import ALL_HAVE_REFUSED, stuck_error
+from effactor_interpreters.durable.sql.run_ownership import ALL_HAVE_REFUSED, stuck_error
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

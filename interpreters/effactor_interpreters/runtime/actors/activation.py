@@ -60,9 +60,9 @@ if TYPE_CHECKING:
     from effactor.actors._spawn_options import Props, SpawnOptions
     from effactor.actors._supervision import AfterIdle
     from effactor.actors._virtual import RegistryStore
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle
 
 Kind: TypeAlias = "type[Actor[Any]]"
 

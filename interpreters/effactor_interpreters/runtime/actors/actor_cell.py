@@ -66,13 +66,14 @@ from effactor_interpreters.runtime.state.held_sends import is_held
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
 from effactor_interpreters.runtime.state.runs import acting
-from effactor_interpreters.runtime.state.system import MANY_TOLD, System
+from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,
     current_tasks,
     known_as,
 )
+from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, cast
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef
+from effactor.actors._ref import ActorRef, Ask
+from effactor.actors._sending import AskEphemeral
 from effactor.errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._sending import Ask, AskEphemeral
 from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import (

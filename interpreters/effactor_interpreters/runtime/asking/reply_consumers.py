@@ -12,7 +12,7 @@ from typing_extensions import TypeVar, override
 
 from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
-from effactor.streams._stream import unacknowledged
+from effactor.streams._running import unacknowledged
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply

@@ -12,7 +12,7 @@ from itertools import chain, islice
 from types import coroutine
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.streams._stream import AT_ONCE, unacknowledged
+from effactor.streams._running import AT_ONCE, unacknowledged
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import as_task
 

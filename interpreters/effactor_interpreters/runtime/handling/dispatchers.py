@@ -8,7 +8,7 @@ such a handler is one step on the loop's own thread.
 from __future__ import annotations
 
 import itertools
-from asyncio import AbstractEventLoop, CancelledError, wait
+from asyncio import AbstractEventLoop, CancelledError
 from collections.abc import Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -18,12 +18,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
+from effactor import _defaults
 from effactor._arguments import count
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
-from effactor_interpreters.hosts.engine_interface import Hosts
+from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
@@ -31,7 +32,6 @@ from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor_interpreters.hosts.placed_actors import Placement
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.system import System
@@ -196,12 +196,9 @@ class Dispatchers(Part):
         if self._is_on_host or is_proxy or type(kind) is Pool:
             return None
         if name not in self.placements:
-            from effactor_interpreters.hosts import placed_actors, processes
-
-            hosts = self.hosts[name] or processes.ProcessHosts()
-            self.placements[name] = placed_actors.Placement(system, hosts)
-        placement = self.placements[name]
-        return partial(placement.proxy_class(kind), placement, factory, check)
+            hosts: Hosts = self.hosts[name] or _defaults.process_hosts()
+            self.placements[name] = hosts.placement(system)
+        return self.placements[name].proxy_factory(factory, check)
 
     def find(self, name: str, cell: Cell) -> Dispatcher | None:
         """Find the threads for an actor; None if it belongs on a host."""
@@ -243,6 +240,5 @@ class Dispatchers(Part):
     @override
     async def finish(self) -> None:
         """Wait until the hosts have ended, with their exit hooks."""
-        tasks = [link.task for placement in self.placements.values() for link in placement.links]
-        if tasks:
-            await wait(tasks)
+        for placement in list(self.placements.values()):
+            await placement.wait()

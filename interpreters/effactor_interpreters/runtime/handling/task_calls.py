@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._operation import Operation
     from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.state.world import TimerHandle
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 _LOG = logging.getLogger("effactor.program")
 

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 from effactor_interpreters.runtime.interface.consumer_groups import ConsumerGroups
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.parts import Reading, SetGauges
-from effactor_interpreters.runtime.state.system import MANY_TOLD
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
+from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop

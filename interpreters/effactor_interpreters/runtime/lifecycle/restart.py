@@ -17,8 +17,8 @@ from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
+from effactor.actors._stash_and_become import stash
 from effactor.events import Restarted
-from effactor.programs._stash_and_become import stash
 from effactor_interpreters.runtime.lifecycle import stop_requests
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     middlewares_of,

@@ -60,9 +60,10 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import HowToStop
     from effactor.actors._supervision import ShutdownMode
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle, World
+    from effactor_interpreters.runtime.state.world import World
 
 GRACE: Final = 1.0
 """Seconds from the deadline, which cancels all handlers, until they are left behind."""

@@ -15,9 +15,9 @@ from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import StopRule
-    from effactor_interpreters.runtime.state.world import TimerHandle
 
 _ROUNDING_ERROR: Final = 1e-9
 """Clocks count in floats, so a timer may seem to fire early by up to this many seconds."""

@@ -38,10 +38,10 @@ from effactor_interpreters.storage.urls import is_url
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Sequence
 
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.outbox.receivers import Receivers
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.storage.outbox import HeldChannel
     from effactor_interpreters.storage.store import Store
 

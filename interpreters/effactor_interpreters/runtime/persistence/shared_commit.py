@@ -33,11 +33,11 @@ from effactor_interpreters.runtime.state.replies import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, Handled
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.storage.store import StoredActor
 
 HANDLER_TIMEOUT: Final = 10.0

@@ -64,10 +64,10 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.configuration import Configuration, Routing
     from effactor_interpreters.runtime.state.replies import Link, Reply
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.runtime.turns.current_task import (
         GeneratorCoroutine,
     )

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from contextvars import Context
 
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.world import TimerHandle
     from effactor_interpreters.runtime.turns.turn import Waiter
 
 

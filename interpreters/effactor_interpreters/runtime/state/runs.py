@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.fibers.coordination import Contents
     from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.runtime.state.world import TimerHandle
 
 Sender: TypeAlias = "Cell | ProgramRun"
 """Who sends a message, if it is not a task outside of the system."""

@@ -10,7 +10,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._ref import binding_of
-from effactor.programs._stash_and_become import Stash, UnstashAll
+from effactor.actors._stash_and_become import Stash, UnstashAll
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE, STASHED
 from effactor_interpreters.runtime.state.mailbox import MessageQueue, inbox_at_server

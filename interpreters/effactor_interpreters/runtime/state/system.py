@@ -1,26 +1,11 @@
 """`System`: what the cells of one actor system share. Users hold its `ActorSystem`.
 
-It has the event loop, the world, the run queue, the living cells and runs, timers, dead letters,
-listeners, the progress of its shutdown, and its parts. A feature gets no attribute here: it is a
-`Part`.
+It is their `RunQueue`, and has the event loop, the world, the living cells and runs, timers, dead
+letters, listeners, the progress of its shutdown, and its parts. A feature gets no attribute here:
+it is a `Part`.
 
-To the event loop, all actors of a system are one callback, `drain`. It runs the cells and fibers
-that are ready, in order.
-
-Invariants:
-
-* While `ready` is not empty, `drain` is scheduled or runs, and it is never scheduled twice.
-* After `SLICE` seconds of `drain` the event loop gets a turn, so that timers and sockets are
-  served. Asks on the sender's stack have a limit of their own: see `TimeSlice`.
-* An empty `pool` means that the stack is deep enough, and an ask goes through the run queue.
-* An entry of `ready` may be out of date, because a sender has run that turn on its own stack.
-  So `run_turn` goes by the state of the cell.
-
-Rejected:
-
-* A callback of the event loop for each turn. A turn of the loop costs more than several asks.
-* Slices of time in a simulation. Virtual time does not pass while code runs, so `drain` counts
-  turns there, and no ask runs on its sender's stack.
+Invariant: an empty `pool` means that the stack is deep enough, and an ask goes through the run
+queue.
 """
 
 from __future__ import annotations
@@ -57,7 +42,7 @@ from effactor_interpreters.runtime.state.restarts import Restarts
 from effactor_interpreters.runtime.state.system_names import NAMELESS
 from effactor_interpreters.runtime.state.timers import Timers
 from effactor_interpreters.runtime.turns.current_task import current_tasks, supported
-from effactor_interpreters.runtime.turns.time_slice import TimeSlice
+from effactor_interpreters.runtime.turns.run_queue import RunQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -70,19 +55,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.world import LoopEnd, World
     from effactor_interpreters.runtime.turns.turn import Driver
 
-SLICE: Final = 0.002
-"""Seconds of actors' work before the event loop gets a turn."""
-
 
 _SPARE_DRIVERS: Final = 256
-
-
-MANY_TOLD: Final = 256
-"""Messages that are told before the event loop gets a turn: a power of two."""
-
-
-MANY_TOLD_MASK: Final = MANY_TOLD - 1
-"""`not count & MANY_TOLD_MASK` holds for each multiple of `MANY_TOLD`."""
 
 
 MAX_DEPTH: Final = 104
@@ -132,18 +106,11 @@ class Wiring(NamedTuple):
     make_listeners: Callable[[System], Listeners]
 
 
-class Ready(Protocol):
-    """An entry of the run queue: a cell or a fiber."""
-
-    def run_turn(self) -> object:
-        """Do what it was made ready for."""
-
-
 def _nothing() -> None:
     pass
 
 
-class System:
+class System(RunQueue["World"]):
     """The state of one actor system. `ActorSystem` has checked the arguments."""
 
     def __init__(
@@ -159,11 +126,11 @@ class System:
         dead_letter_bytes: int = 1_000_000,
         propagate: Propagate = False,
     ) -> None:
+        super().__init__(world)
         self.name: str = name or NAMELESS  # the first segment of full paths
         self.is_nameless: bool = name is None  # then it gets a name with its loop
         self.is_private: bool = False  # whether it belongs to one actor, which `start` has started
         self.public: object = None  # its `ActorSystem`
-        self.world: World = world
         self.wiring: Wiring = wiring
         self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = wiring.operations
         self.parts: Parts = Parts()
@@ -179,11 +146,7 @@ class System:
         self.loop_end: LoopEnd | None = None  # watches for the end of the loop, where loops end
         self.native: bool = True  # whether a cell can be the current task on this loop
 
-        # The run queue.
-        self.ready: deque[Any] = deque()
-        self.scheduled: bool = False  # whether the world has been asked to drain it
-        self.time_slice: TimeSlice = TimeSlice()
-        self.told: int = 0  # messages that coroutines have told since the last drain
+        # What turns use again.
         self.pool: list[Driver] = []  # idle drivers; their number is the depth that is left
         self.spare: list[Driver] = []  # those that came back after a suspension
         self.mailboxes: list[deque[Any]] = []  # empty ones, to use again
@@ -283,44 +246,13 @@ class System:
         """Return the seconds of the world's clock."""
         return self.world.clock()
 
-    # ------------------------------------------------------------ the run queue
+    # ------------------------------------------------------------ turns
 
-    def make_ready(self, item: Ready) -> None:
-        """Put a cell or a fiber into the run queue."""
-        self.ready.append(item)
-        if not self.scheduled:
-            self.scheduled = True
-            self.world.schedule(self.drain)
-
+    @override
     def drain(self) -> None:
-        """Run what is ready, until nothing is or the time is over."""
-        self.told = 0
         if HELD_SENDS.get() is not None:
             HELD_SENDS.set(None)  # a handler has scheduled this call, which does the work of others
-        ready = self.ready
-        try:
-            if self.world.inline:
-                clock = self.world.clock
-                deadline = clock() + SLICE
-                while ready:
-                    ready.popleft().run_turn()
-                    if clock() >= deadline:
-                        break
-            else:
-                # Virtual time does not pass while code runs, so turns are counted instead.
-                for _ in range(len(ready)):
-                    if ready:
-                        ready.popleft().run_turn()
-        finally:
-            if ready:
-                self.world.schedule(self.drain)
-            else:
-                self.scheduled = False
-
-    async def let_others_run(self) -> None:
-        """Give the event loop a turn: a coroutine that only tells would never end its step."""
-        self.told = 0
-        await self.world.let_others_run()
+        super().drain()
 
     def new_driver(self) -> Driver:
         """Take a driver that came back after a suspension, or make one."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.world import TimerHandle
 
 
 class _SetTimer(NamedTuple):

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
+from effactor_interpreters.fibers.timer_handle import TimerHandle
+
 if TYPE_CHECKING:
     import asyncio
     from collections import deque
@@ -16,21 +18,14 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
-    from effactor_interpreters.hosts.engine_interface import Hosts, RunningHost
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames
     from effactor_interpreters.storage.database import Database
-
-
-class TimerHandle(Protocol):
-    """A timer that has been set."""
-
-    def cancel(self) -> None:
-        """Make sure that it never fires. Canceling twice does nothing."""
 
 
 class LoopEnd(Protocol):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor import _defaults
 from effactor_interpreters.runtime.actors.activation import Activations
 from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
     from effactor.topics._broker import Broker
     from effactor.topics._codecs import Codec
-    from effactor_interpreters.hosts.engine_interface import Hosts
+    from effactor_interpreters.runtime.state.hosts import Hosts
     from effactor_interpreters.runtime.state.world import World
 
 WIRING: Final = Wiring(
@@ -46,11 +47,8 @@ def world_here(*, inline: bool = True) -> World:
     simulated: World | None = getattr(running, "effactor_world", None)
     if simulated is not None:
         return simulated
-    # The one place where the runtime names a world: users write ActorSystem("bank")
-    # and mean the live one.
-    from effactor_interpreters.live.world import LiveWorld
-
-    return LiveWorld(inline=inline)
+    live: World = _defaults.live_world(inline=inline)
+    return live
 
 
 def attach_standard_parts(

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._actor import Actor
 from effactor.actors._behavior_builder import becoming, names_of
-from effactor.programs._stash_and_become import Become, Unbecome
+from effactor.actors._stash_and_become import Become, Unbecome
 from effactor_interpreters.runtime.state.runs import actor_of
 
 if TYPE_CHECKING:

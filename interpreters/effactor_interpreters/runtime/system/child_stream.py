@@ -6,12 +6,10 @@ from typing import TYPE_CHECKING, Any, cast, final
 
 from typing_extensions import override
 
-from effactor.actors._ref import ActorRef, HowToStop, binding_of
+from effactor.actors._ref import ActorRef, HowToStop, Join, Stop, binding_of
 from effactor.errors import AskTimeout
 from effactor.programs._operation import Operation
-from effactor.programs._program import Always, FlatMap, Program, Pure
-from effactor.programs._resources import Ensure
-from effactor.programs._spawn_stop_join import Join, Stop
+from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
 from effactor.programs._structure import function_name
 from effactor.streams._iterated import Iterated
 from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
@@ -26,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
-    from effactor.programs._sending import AskEphemeral
+    from effactor.actors._sending import AskEphemeral
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
 

@@ -10,9 +10,9 @@ from effactor.actors._behavior_builder import check_become
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
+from effactor.actors._timers import ScheduleOnce
 from effactor.errors import ActorStopped
 from effactor.programs._operation import a_ref, check_options, check_spawn
-from effactor.programs._timers import ScheduleOnce
 from effactor.schedules._kinds import SHORTEST
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.spawning import spawn
@@ -38,12 +38,12 @@ if TYPE_CHECKING:
 
     from typing_extensions import Unpack
 
+    from effactor._typevars import A, M
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import Envelope, SendOptions
     from effactor.actors._ref import HowToStop
     from effactor.actors._spawn_options import SpawnOptions
     from effactor.programs._program import Program
-    from effactor.programs._typevars import A, M
     from effactor_interpreters.runtime.state.cell import Cell
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._timers import CancelTimer, ScheduleOnce, Timer
+from effactor.actors._timers import CancelTimer, ScheduleOnce, Timer
 from effactor.traces._record import brief
 from effactor_interpreters.runtime.actors.finding import known_cell, tell_from_timer
 from effactor_interpreters.runtime.state.cell import Cell

@@ -11,15 +11,15 @@ from typing_extensions import override
 
 from effactor.programs._do import Do, program
 from effactor.streams._iterated import Iterated
-from effactor.streams._sources import AwaitSource, Open, Opened
-from effactor.streams._stream import (
+from effactor.streams._running import (
     HANDLED,
     AcknowledgeEvents,
-    Stream,
     agent_positions,
     end_stream_at,
     no_event,
 )
+from effactor.streams._sources import AwaitSource, Open, Opened
+from effactor.streams._stream import Stream
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.asking.reply_consumers import on_its_thread

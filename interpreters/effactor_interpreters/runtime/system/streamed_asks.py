@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from returns.maybe import Maybe, Nothing, Some
 from typing_extensions import override
 
-from effactor.programs._streamed_replies import AskStream, CloseReplies, NextReply, Replies
+from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from typing_extensions import override
 
-from effactor.streams._stream import unacknowledged
+from effactor.streams._running import unacknowledged
 from effactor_interpreters.runtime.asking.reply_consumers import Pulled, on_its_thread
 from effactor_interpreters.runtime.state.dead_letters import SLOW
 

@@ -1,4 +1,4 @@
-"""Turns: the state machine of a cell, and the cell as asyncio's current task.
+"""Turns: the state machine of a cell, the cell as asyncio's current task, and the run queue.
 
 Nothing here knows of messages. Begin with `turn.py`.
 """

@@ -169,7 +169,7 @@ class Driver:
         self.close()
 
 
-class RunQueue(Protocol):
+class TurnGiver(Protocol):
     """What turns need of their system."""
 
     loop: AbstractEventLoop
@@ -192,7 +192,7 @@ class RunQueue(Protocol):
         """Keep an idle driver for later."""
 
 
-S = TypeVar("S", bound=RunQueue)
+S = TypeVar("S", bound=TurnGiver)
 
 
 class TurnTaker(Generic[S]):

@@ -14,9 +14,9 @@ from collections import Counter
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._canonical import canonical
 from effactor.errors import NonDeterminism
 from effactor.programs._names import shown
-from effactor.traces._canonical import canonical
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.scenario.run import Run
 

@@ -13,10 +13,10 @@ from dataclasses import replace
 from typing import Any, Final, Literal, overload
 
 from effactor._arguments import check_choice
+from effactor._typevars import A
 from effactor.errors import Livelock, NonDeterminism
 from effactor.programs._names import shown
 from effactor.programs._program import Program
-from effactor.programs._typevars import A
 from effactor_interpreters.simulation.choices.script import (
     Retracing,
 )

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor import programs
+from effactor import actors, programs
 from effactor._declared import declared_fields
 from effactor._quoting import class_of, one_line, repr_fields
 from effactor.actors._actor import Actor
@@ -55,8 +55,8 @@ _LINE: Final = 200  # characters
 _RECORDS: Final = RecordEntry.__init__.__code__
 _STEPS: Final = Stepper.run.__code__
 _BUILDERS: Final = {
-    programs.free_ask.__code__: "message",
-    programs.free_tell.__code__: "message",
+    actors.free_ask.__code__: "message",
+    actors.free_tell.__code__: "message",
     programs.free_call.__code__: "function",
 }
 """The functions that build a step of a durable run, with the parameter that identifies it."""

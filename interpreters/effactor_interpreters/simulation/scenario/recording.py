@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor import actors
 from effactor import programs as ops
+from effactor.actors._stash_and_become import Become, Stash, Unbecome, UnstashAll
+from effactor.actors._timers import CancelTimer, ScheduleOnce
 from effactor.programs._runs import StartIndependent
-from effactor.programs._stash_and_become import Become, Stash, Unbecome, UnstashAll
-from effactor.programs._timers import CancelTimer, ScheduleOnce
 from effactor_interpreters.fibers.at_once import AtOnce
 from effactor_interpreters.fibers.coordination import COORDINATION
 from effactor_interpreters.fibers.outcomes import SUSPENDED
@@ -126,10 +127,10 @@ class RecordedChoices:
 # Kind, target and subject, from the operation and its result. Asks, tells and stops
 # are events, recorded when they arrive; a spawn is recorded once its path is known.
 _EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]]] = {
-    ops.Join: ("join", lambda o, _, _own: (o.ref.path, None)),
-    ops.Watch: ("watch", lambda o, _, _own: (o.ref.path, None)),
-    ops.Unwatch: ("unwatch", lambda o, _, _own: (o.ref.path, None)),
-    ops.Lookup: ("lookup", lambda o, _, own: (own, o.path)),
+    actors.Join: ("join", lambda o, _, _own: (o.ref.path, None)),
+    actors.Watch: ("watch", lambda o, _, _own: (o.ref.path, None)),
+    actors.Unwatch: ("unwatch", lambda o, _, _own: (o.ref.path, None)),
+    actors.Lookup: ("lookup", lambda o, _, own: (own, o.path)),
     ops.Sleep: ("sleep", lambda o, _, own: (own, o.seconds)),
     ops.Now: ("now", lambda _, answer, own: (own, answer)),
     ops.Random: ("random", lambda _, answer, own: (own, answer)),
@@ -145,7 +146,15 @@ _EFFECTS: dict[type[Any], tuple[Kind, Callable[[Any, Any, str], tuple[str, Any]]
 
 # Operations with an effect: before or after each of them an actor may crash.
 _RISKY: frozenset[type[Any]] = frozenset(
-    (*_EFFECTS, *COORDINATION, ops.Ask, ops.AskEphemeral, ops.Tell, ops.Stop, ops.Spawn)
+    (
+        *_EFFECTS,
+        *COORDINATION,
+        actors.Ask,
+        actors.AskEphemeral,
+        actors.Tell,
+        actors.Stop,
+        actors.Spawn,
+    )
 ) | {StartChild, StartIndependent, Stash, ops.Signal}
 
 # Noted before they are performed: what they lead to comes after them.
@@ -192,7 +201,7 @@ def _coordinate(operation: Any, fiber: Any) -> Any:
 
 
 def _spawned(
-    operation: ops.Spawn[Any] | ops.AskEphemeral[Any, Any] | StartChild, fiber: Any
+    operation: actors.Spawn[Any] | actors.AskEphemeral[Any, Any] | StartChild, fiber: Any
 ) -> Any:
     system = fiber.owner.system
     answer = OPERATIONS[type(operation)](operation, fiber)
@@ -242,8 +251,8 @@ _RECORDED: Final[dict[type[Any], Any]] = {
     **OPERATIONS,
     **{cls: _recorded(cls, *effect) for cls, effect in _EFFECTS.items()},
     **dict.fromkeys((*COORDINATION, ops.Signal, StartIndependent), _coordinate),
-    ops.Spawn: _spawned,
-    ops.AskEphemeral: _spawned,
+    actors.Spawn: _spawned,
+    actors.AskEphemeral: _spawned,
     StartChild: _spawned,
     Stash: _stashed,
 }

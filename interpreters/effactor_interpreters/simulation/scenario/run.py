@@ -11,12 +11,13 @@ from typing import Any, Generic, NamedTuple, TypeAlias, overload
 from typing_extensions import override
 
 from effactor._arguments import Duration, to_seconds
+from effactor._canonical import canonical
 from effactor._quoting import error_text, quoted
+from effactor._typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._buggify import decides
 from effactor.programs._program import Program
-from effactor.programs._typevars import A
-from effactor.traces._canonical import canonical, digest
+from effactor.traces._digest import digest
 from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from typing_extensions import override
 
+from effactor._typevars import A
 from effactor.faults._fault import OUTCOMES, called
 from effactor.programs._call import answer_keys
-from effactor.programs._typevars import A
-from effactor_interpreters.hosts.engine_interface import LinkPacket
-from effactor_interpreters.hosts.packets import copy_of
 from effactor_interpreters.runtime.lifecycle.crashes import crash
+from effactor_interpreters.runtime.state.hosts import LinkPacket
+from effactor_interpreters.runtime.state.packets import copy_of
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
 from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
 from effactor_interpreters.storage.sqlite import SqliteDatabase

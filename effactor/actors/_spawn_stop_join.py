@@ -10,7 +10,8 @@ from typing_extensions import Unpack, override
 import effactor.programs._structure as structure
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef, HowToStop
+from effactor._typevars import E_co, M
+from effactor.actors._ref import ActorRef, Join, Stop
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.errors import ActorNotFound
 from effactor.programs._operation import (
@@ -22,7 +23,6 @@ from effactor.programs._operation import (
     remote_address,
 )
 from effactor.programs._program import Program
-from effactor.programs._typevars import E_co, M
 
 if TYPE_CHECKING:
     from effactor import actors
@@ -31,46 +31,6 @@ else:
 
 
 structure.omit_in_texts(DEFAULT)
-
-
-@final
-@structure.slotted
-class Stop(Operation[None]):
-    """Stop an actor.
-
-    `free_stop` creates it.
-
-    Attributes:
-        ref: The actor.
-        mode: `"graceful"`, `"current"` or `"now"`.
-    """
-
-    ref: ActorRef[Any]
-    mode: HowToStop
-
-    @override
-    def describe(self) -> str:
-        if self.mode == "graceful":
-            return f"stop {self.ref.path}"
-        return f"stop {self.ref.path} ({self.mode})"
-
-
-@final
-@structure.slotted
-class Join(Operation[None]):
-    """Wait until an actor has stopped.
-
-    `free_join` creates it.
-
-    Attributes:
-        ref: The actor.
-    """
-
-    ref: ActorRef[Any]
-
-    @override
-    def describe(self) -> str:
-        return f"join {self.ref.path}"
 
 
 @final

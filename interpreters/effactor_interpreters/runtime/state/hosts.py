@@ -4,9 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from pickle import PickleBuffer
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from effactor._arguments import Duration, count, in_seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.runtime.state.system import System
 
 Buffer: TypeAlias = bytes | bytearray | PickleBuffer
 """A large part of a value. It arrives as `bytes` if it is read-only, and else as a `bytearray`."""
@@ -43,6 +48,22 @@ class RunningHost(Pipe, Protocol):
         ...
 
 
+class Placement(Protocol):
+    """The hosts of one dispatcher in one system."""
+
+    def proxy_factory(
+        self, factory: Callable[[], Any], check: Callable[[Any], None] | None
+    ) -> Callable[[], Any]:
+        """Return the factory of a proxy for the object that *factory* makes on a host."""
+        ...
+
+    def end(self) -> None:
+        """Let all hosts end."""
+
+    async def wait(self) -> None:
+        """Wait until the hosts have ended, with their exit hooks."""
+
+
 class Hosts(ABC):
     """Describes up to *size* hosts. Each system that uses it starts hosts of its own."""
 
@@ -62,3 +83,10 @@ class Hosts(ABC):
     @abstractmethod
     async def start(self) -> RunningHost:
         """Start a host that awaits `host.run_host`. If this fails or is cancelled, none is left."""
+
+    @abstractmethod
+    def placement(self, system: System) -> Placement:
+        """Make what places the actors of a system on such hosts.
+
+        :meta private:
+        """

@@ -16,7 +16,7 @@ import io
 import pickle
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor_interpreters.hosts.engine_interface import Buffer, LinkPacket
+from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,45 +11,21 @@ import effactor.programs._structure as structure
 from effactor._arguments import Duration, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
+from effactor._typevars import E, E_co, In, M, Out, R
 from effactor.actors._envelope import Asking, SendOptions
 from effactor.actors._message import Query
-from effactor.actors._ref import ActorRef
+from effactor.actors._ref import ActorRef, Ask, Tell
 from effactor.errors import AskFailed
 from effactor.programs._operation import Operation, R_co, a_ref, check_options, is_callable
 from effactor.programs._program import Program
-from effactor.programs._typevars import E, E_co, In, M, Out, R
 
 if TYPE_CHECKING:
     from effactor import actors
     from effactor.actors._actor import Target
     from effactor.actors._context import AnAgent
-    from effactor.agents._task import Task, TaskResult
+    from effactor.actors._task import Task, TaskResult
 else:
     actors = lazy_module("effactor.actors")
-
-
-@final
-@structure.slotted
-class Ask(Operation[R_co, E_co]):
-    """Send a message to an actor and return its reply.
-
-    `free_ask` creates it for a ref.
-
-    Attributes:
-        ref: The actor.
-        message: The message.
-        time_limit: Seconds to wait for the reply. None uses the system's default timeout.
-        options: Headers, priority and the like, or None.
-    """
-
-    ref: ActorRef[Any]
-    message: Any
-    time_limit: float | None  # not called `timeout`, which is a method of every program
-    options: SendOptions | None = None
-
-    @override
-    def describe(self) -> str:
-        return f"ask {self.ref.path} {quoted(self.message)}"
 
 
 @final
@@ -76,28 +52,6 @@ class AskEphemeral(Operation[R_co, E_co]):
     @override
     def describe(self) -> str:
         return f"ask a new {structure.function_name(self.actor)} {quoted(self.message)}"
-
-
-@final
-@structure.slotted
-class Tell(Operation[None]):
-    """Send a message to an actor.
-
-    `free_tell` creates it.
-
-    Attributes:
-        ref: The actor.
-        message: The message.
-        options: Headers, priority and the like, or None.
-    """
-
-    ref: ActorRef[Any]
-    message: Any
-    options: SendOptions | None = None
-
-    @override
-    def describe(self) -> str:
-        return f"tell {self.ref.path} {quoted(self.message)}"
 
 
 # A message may declare a reply or not: the overloads overlap, and the first wins.

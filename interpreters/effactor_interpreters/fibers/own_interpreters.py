@@ -15,6 +15,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_callable
 from effactor._quoting import quoted
+from effactor._typevars import A, E
 from effactor.errors import UnhandledEffect
 from effactor.programs._effects import Perform
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
@@ -22,7 +23,6 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import Program
 from effactor.programs._structure import a_program
 from effactor.programs._time_random_log import Sleep
-from effactor.programs._typevars import A, E
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.durable_branches import DurableBranch
 from effactor_interpreters.fibers.effects import perform_effect

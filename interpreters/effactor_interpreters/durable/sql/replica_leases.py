@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final
 
 from effactor.errors import StoreFailed
-from effactor_interpreters.durable.sql import ownership
+from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
@@ -89,7 +89,9 @@ class FileLease:
         if not self._has_lock:
             return False
         try:
-            await self._database.write(partial(ownership.join, self.name, math.inf, is_alone=True))
+            await self._database.write(
+                partial(run_ownership.join, self.name, math.inf, is_alone=True)
+            )
         except BaseException:
             self.release()
             raise
@@ -128,7 +130,7 @@ class SimulatedLease:
 
     async def take(self) -> bool:
         """Join the replicas."""
-        await self._database.write(partial(ownership.join, self.name, math.inf, is_alone=False))
+        await self._database.write(partial(run_ownership.join, self.name, math.inf, is_alone=False))
         return True
 
     def is_valid(self) -> bool:
@@ -145,11 +147,11 @@ class SimulatedLease:
         """Do what another replica does on a server when it finds this row expired."""
         self._has_expired = True
         remove = partial(
-            ownership.leave, self.name, self._world.now().timestamp(), is_orderly=False
+            run_ownership.leave, self.name, self._world.now().timestamp(), is_orderly=False
         )
-        ownership.report_stuck(self._database.apply(partial(run_transaction, remove)))
-        self._database.hints.send(ownership.DUE)
-        self._database.hints.send(ownership.ENDED)
+        run_ownership.report_stuck(self._database.apply(partial(run_transaction, remove)))
+        self._database.hints.send(run_ownership.DUE)
+        self._database.hints.send(run_ownership.ENDED)
 
     def end(self) -> None:
         """End the lease now."""
@@ -177,7 +179,7 @@ class ServerLease:
     async def take(self) -> bool:
         """Join the replicas."""
         extend = self._begin_extension()
-        join = partial(ownership.join, self.name, self._seconds, is_alone=False)
+        join = partial(run_ownership.join, self.name, self._seconds, is_alone=False)
         await self._database.write(join, is_repeatable=True)
         extend()
         return True
@@ -224,7 +226,7 @@ class ServerLease:
     async def _renew(self) -> None:
         extend = self._begin_extension()
         renewal = await self._database.write(
-            partial(ownership.renew, self.name, self._seconds),
+            partial(run_ownership.renew, self.name, self._seconds),
             is_one_statement=True,
             is_repeatable=True,
             is_urgent=True,
@@ -238,10 +240,10 @@ class ServerLease:
             self._takeover = asyncio.create_task(self._take_over())
 
     async def _take_over(self) -> None:
-        take_over = partial(ownership.take_over, self._world.now().timestamp())
+        take_over = partial(run_ownership.take_over, self._world.now().timestamp())
         with suppress(StoreFailed):  # the next renewal finds the same orphans
-            ownership.report_stuck(await self._database.write(take_over, is_repeatable=True))
-            self._database.hints.send(ownership.DUE)
+            run_ownership.report_stuck(await self._database.write(take_over, is_repeatable=True))
+            self._database.hints.send(run_ownership.DUE)
 
     def end(self) -> None:
         """End the lease now."""

@@ -1,4 +1,4 @@
-"""`digest` of a trace, and the text of a value that depends on the value alone.
+"""`canonical`: the text of a value that depends on the value alone.
 
 Runs are compared by their digests, also between machines, hash seeds and versions of Python. So
 this module does not use `repr`, which shows memory addresses, depends on the order of sets and
@@ -18,20 +18,14 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from hashlib import blake2b
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from uuid import UUID
 
 from returns.primitives.container import BaseContainer
 
 from effactor._fields import fields, hidden_names_of, names_of
-from effactor._lazy import lazy_module
 from effactor._module_names import with_public_modules
 from effactor._quoting import class_of, without_addresses
-
-if TYPE_CHECKING:
-    from effactor import traces
-else:
-    traces = lazy_module("effactor.traces")
 
 Ancestors = tuple[int, ...]  # identities of the containers that a value is inside of
 # A writer is chosen by the class of the value, so each one takes another type.
@@ -63,28 +57,6 @@ def canonical(value: object) -> str:
         levels are written `...`.
     """
     return _write(value, ())
-
-
-def digest(records: Iterable[traces.TraceRecord], *more: str) -> str:
-    """Reduce a trace to a fingerprint.
-
-    Args:
-        records: A `Trace`, or its records.
-        more: More texts to include after them, such as the canonical outcome.
-
-    Returns:
-        16 hexadecimal digits (64 bits of BLAKE2b), equal for equal records.
-    """
-    hasher = blake2b(digest_size=8)
-    for record in records:
-        line = (
-            f"{record.step} {record.kind} {record.source!a} {record.target!a} "
-            f"{canonical(record.subject)} {record.time!r} {record.within!a}\n"
-        )
-        hasher.update(line.encode("utf-8", "surrogatepass"))
-    for text in more:
-        hasher.update(f"{text!a}\n".encode())
-    return hasher.hexdigest()
 
 
 def _write(value: object, ancestors: Ancestors) -> str:

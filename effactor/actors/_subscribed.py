@@ -1,0 +1,37 @@
+"""What actors know of the topics that they subscribe to. `effactor.topics` has the classes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from typing_extensions import TypeVar
+
+M_contra = TypeVar("M_contra", contravariant=True)
+
+
+class TopicLike(Protocol[M_contra]):
+    """A `Topic` with messages of type `M`."""
+
+    @property
+    def name(self) -> str:
+        """The name of the topic."""
+        ...
+
+    @property
+    def classes(self) -> tuple[type[Any], ...]:
+        """The classes of its messages."""
+        ...
+
+    @property
+    def key(self) -> Callable[[M_contra], object] | None:
+        """The function that returns the key of a message, or None."""
+        ...
+
+
+class SubscriptionLike(Protocol):
+    """A `Subscription`."""
+
+    def matches(self, name: str) -> bool:
+        """Return whether the subscription includes the topic with this name."""
+        ...

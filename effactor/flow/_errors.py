@@ -1,0 +1,96 @@
+"""The errors of flows."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.errors import EffactorError, with_fields
+
+
+@with_fields
+class BadFlow(EffactorError, ValueError):
+    """A text is not a valid flow, or a flow cannot be written as text.
+
+    Attributes:
+        problems: The problems, each with its location.
+    """
+
+    problems: tuple[str, ...]
+
+    @override
+    def __str__(self) -> str:
+        return "\n".join(self.problems)
+
+
+@with_fields
+class FilterFailed(EffactorError):
+    """The predicate of a flow's `filter` was false.
+
+    Attributes:
+        value: The value that did not pass.
+    """
+
+    value: object
+
+    @override
+    def __str__(self) -> str:
+        return f"filter: the predicate is false for {quoted(self.value)}"
+
+
+@with_fields
+class GuardFailed(EffactorError):
+    """The check of a flow's `guard` returned false.
+
+    Attributes:
+        value: The value that did not pass.
+    """
+
+    value: object
+
+    @override
+    def __str__(self) -> str:
+        return f"guard: the check is false for {quoted(self.value)}"
+
+
+@with_fields
+class NoBranch(EffactorError, LookupError):
+    """The output of a flow has a type for which `branch` has no flow.
+
+    Attributes:
+        value: The output.
+        types: The types that have a branch.
+    """
+
+    value: object
+    types: tuple[type[Any], ...]
+
+    @override
+    def __str__(self) -> str:
+        names = ", ".join(kind.__name__ for kind in self.types)
+        return (
+            f"branch: no flow for {type(self.value).__name__}, got {quoted(self.value)}; there are "
+            f"branches for {names}; add one for object as the default"
+        )
+
+
+@with_fields
+class LoopExhausted(EffactorError, RuntimeError):
+    """A flow's loop did not end within its maximum number of rounds.
+
+    Attributes:
+        max_iter: The maximum number of rounds.
+        value: The input of the next round.
+    """
+
+    max_iter: int
+    value: object
+
+    @override
+    def __str__(self) -> str:
+        return (
+            f"loop: no Done within max_iter={self.max_iter} rounds; "
+            f"the input of the next round is {quoted(self.value)}"
+        )

@@ -1,0 +1,35 @@
+"""`Continue` and `Done`: what the body of a flow's loop returns."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Generic, final
+
+from typing_extensions import TypeVar
+
+A_co = TypeVar("A_co", covariant=True)
+
+
+# Not slots: in Python 3.11 `Done[int](...)` fails for frozen generics with slots.
+@final
+@dataclass(frozen=True)
+class Continue(Generic[A_co]):
+    """The result of a loop's body that starts the next round.
+
+    Attributes:
+        value: The input of the next round.
+    """
+
+    value: A_co
+
+
+@final
+@dataclass(frozen=True)
+class Done(Generic[A_co]):
+    """The result of a loop's body that ends the loop.
+
+    Attributes:
+        value: The loop's output.
+    """
+
+    value: A_co

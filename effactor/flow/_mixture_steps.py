@@ -1,0 +1,60 @@
+"""The values and functions between the layers of a mixture of agents; `effactor.moa` has the rest.
+
+Written flows name them, so every `Registry` contains them. The annotations of the functions are
+`Any`, because `effactor.flow.check` reads them, and they must fit every other step.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Generic, final
+
+from effactor._typevars import T
+
+
+# Not slots: in Python 3.11 `LayerOutput[int](...)` fails for frozen generics with slots.
+@final
+@dataclass(frozen=True)
+class LayerOutput(Generic[T]):
+    """The output of an aggregator that has a directive for the next layer.
+
+    Attributes:
+        result: The layer's result.
+        directive: An instruction for the next layer's proposers, or None.
+    """
+
+    result: T
+    directive: Any = None
+
+
+@final
+@dataclass(frozen=True)
+class Directed(Generic[T]):
+    """The input of proposers if the layer before returned a directive.
+
+    Attributes:
+        input: The input.
+        directive: The directive.
+    """
+
+    input: T
+    directive: Any
+
+
+def directed(given: Any) -> Any:
+    """Convert the output of the previous layer to the input of the proposers."""
+    if not isinstance(given, LayerOutput):
+        return given
+    if given.directive is None:
+        return given.result
+    return Directed(given.result, given.directive)
+
+
+def output(answer: Any) -> LayerOutput[Any]:
+    """Convert the result of an aggregator to a layer's output."""
+    return answer if isinstance(answer, LayerOutput) else LayerOutput(answer)
+
+
+def result(answer: Any) -> Any:
+    """Return the result of the last layer."""
+    return answer.result if isinstance(answer, LayerOutput) else answer

@@ -1,0 +1,41 @@
+"""Make the value of a signal fit the type that `free_signal` declares."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
+
+from effactor._arguments import imported
+from effactor.programs._signals import Signal
+
+if TYPE_CHECKING:
+    from effactor.topics._json.signal_types import SignalType
+
+
+def check_signal_type(wait: Signal[Any]) -> None:
+    """Raise `TypeError` if no JSON can have the wait's type, or `ImportError` without msgspec."""
+    if wait.value_type is not Any:
+        _signal_type(wait.value_type)
+
+
+def fitted(wait: Signal[Any], value: object) -> object:
+    """Return a value as a wait receives it; raise `ValueError` if it does not fit its type."""
+    if wait.value_type is Any:
+        return value
+    return _signal_type(wait.value_type).fit(value)
+
+
+def _signal_type(annotation: Any) -> SignalType:
+    try:
+        hash(annotation)
+    except TypeError:  # the metadata of an `Annotated` may be anything
+        return _cached_signal_type.__wrapped__(annotation)
+    return _cached_signal_type(annotation)
+
+
+@lru_cache(maxsize=256)
+def _cached_signal_type(annotation: Any) -> SignalType:
+    imported("free_signal with a type", "msgspec", "msgspec", "topics")
+    from effactor.topics._json.signal_types import SignalType
+
+    return SignalType(annotation)
