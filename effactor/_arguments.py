@@ -122,6 +122,8 @@ def waiting_time(where: str, value: Duration | None, argument: str = "timeout") 
     """Return how long an ask waits: None, a duration in seconds, or infinity for ever."""
     if value is None:
         return None
+    if (type(value) is float or type(value) is int) and 0 <= value <= _LARGEST:
+        return value  # each ask with a timeout comes here, and this saves it a call
     if value == math.inf:
         return math.inf
     return in_seconds(where, argument, value, others=", math.inf for ever, or None")

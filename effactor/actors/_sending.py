@@ -100,8 +100,9 @@ def free_ask(
     Raises:
         ValueError: If *timeout* is negative or NaN.
     """
-    is_ephemeral = is_callable(target)
-    if not is_ephemeral:
+    is_ref = type(target) is ActorRef
+    is_ephemeral = not is_ref and is_callable(target)
+    if not (is_ref or is_ephemeral):
         a_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
     if timeout is not None:
         timeout = waiting_time("free_ask", timeout)

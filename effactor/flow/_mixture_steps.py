@@ -4,6 +4,10 @@ Written flows name them, so every `Registry` contains them. The annotations of t
 `Any`, because `effactor.flow.check` reads them, and they must fit every other step.
 """
 
+# The results of layers have any type.
+# pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
+# pyright: reportUnknownArgumentType=false
+
 from __future__ import annotations
 
 from dataclasses import dataclass

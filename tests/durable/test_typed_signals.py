@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import date
 from decimal import Decimal
 from enum import Enum
+from pathlib import Path
 from typing import Any, Literal, TypedDict
 from uuid import UUID, uuid4
 
@@ -17,6 +18,7 @@ from lives import DAY, SUSPENDED, as_main, life, outsider, process, simulated
 
 from effactor import (
     ActorSystem,
+    Died,
     Do,
     Program,
     Succeeded,
@@ -27,9 +29,10 @@ from effactor import (
     gather,
     program,
     race,
+    run_free,
 )
 from effactor.errors import MissingAnswer, RunStuck
-from effactor.interpreters import crash_sweep, dry_run
+from effactor.interpreters import Durable, crash_sweep, dry_run
 from effactor.programs import Signal
 from effactor_interpreters.fibers.signal_types import fitted
 
@@ -126,13 +129,33 @@ def test_the_reason_does_not_quote_the_input_of_a_model() -> None:
 def test_a_type_in_quotes_is_shown_with_them() -> None:
     declared: Any = "str"
     with pytest.raises(TypeError, match="got 'str'"):
-        _ = free_signal("go", declared)
+        run_free(free_signal("go", declared))
 
 
 @pytest.mark.parametrize("declared", [socket.socket, list[Connected], "Verdict", 5, Verdict.PAID])
-def test_a_type_that_json_cannot_become_is_refused_at_the_call(declared: Any) -> None:
+async def test_a_type_that_json_cannot_become_is_refused_before_any_wait(
+    system: ActorSystem, declared: Any
+) -> None:
     with pytest.raises(TypeError, match="free_signal: type must consist of"):
-        _ = free_signal("go", declared)
+        await system.run_free(free_signal("go", declared))
+
+
+def test_a_dry_run_refuses_such_a_type_too() -> None:
+    assert isinstance(dry_run(free_signal("go", socket.socket).exit()).value, Died)
+
+
+@program
+def waits_for_a_socket() -> Do[object]:
+    return (yield from free_signal("go", socket.socket))
+
+
+async def test_a_durable_run_refuses_such_a_type_too(tmp_path: Path) -> None:
+    async with (
+        ActorSystem() as system,
+        Durable(system, tmp_path / "runs.db", [waits_for_a_socket]) as durable,
+    ):
+        with pytest.raises(TypeError, match="free_signal: type must consist of"):
+            await durable.run(waits_for_a_socket(), id="socket")
 
 
 async def test_a_wait_keeps_its_turn_when_it_sets_a_signal_aside(

@@ -67,9 +67,9 @@ class HostPlacement:
     ) -> Callable[[], ActorProxy]:
         """Return the factory of a proxy for the object that *factory* makes on a host."""
         kind = factory.func if isinstance(factory, partial) else factory
-        return partial(self._proxy_class(kind), self, factory, check)
+        return partial(self.proxy_class(kind), self, factory, check)
 
-    def _proxy_class(self, kind: Any) -> type[ActorProxy]:
+    def proxy_class(self, kind: Any) -> type[ActorProxy]:
         """Return the class of the proxies for a class, or for a function that makes actors."""
         is_class = hasattr(kind, "__effactor_behavior__")
         title: str = getattr(kind, "__name__", "Actor").strip("<>")

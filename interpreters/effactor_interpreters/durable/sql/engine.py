@@ -19,7 +19,7 @@ from effactor_interpreters.durable.sql import (
     commands,
     inbox,
     journal,
-    ownership,
+    run_ownership,
     statuses,
 )
 from effactor_interpreters.durable.sql.engine_steps import end_by_force
@@ -177,9 +177,9 @@ class SqlEngine:
         await self.replica.wait_until_stopped()
         with suppress(StoreFailed):  # then others free them when the lease has ended
             stuck = await self.database.write(
-                lambda: ownership.leave(name, self.now(), is_orderly=is_orderly)
+                lambda: run_ownership.leave(name, self.now(), is_orderly=is_orderly)
             )
-            ownership.report_stuck(stuck)
+            run_ownership.report_stuck(stuck)
         self._release_lease()
 
     def _release_lease(self) -> None:
@@ -324,10 +324,10 @@ class SqlEngine:
         """See to it that a caller does not wait in silence for what cannot happen."""
         if self._serving is not None:
             # A replay shows at once whether the code still fits the run.
-            wake_up = partial(ownership.wake_up, run, self.now())
+            wake_up = partial(run_ownership.wake_up, run, self.now())
             if await self.database.write(wake_up, is_one_statement=True, is_repeatable=True):
                 self.database.hints.send(DUE)
-        elif not self._has_warned and not await self.database.read(ownership.has_replicas):
+        elif not self._has_warned and not await self.database.read(run_ownership.has_replicas):
             self._has_warned = True
             text = 'the run %s waits until a process enters a Durable of %s with "async with"'
             LOG.warning(text, quoted(run), self.database.path)
@@ -428,7 +428,7 @@ class SqlEngine:
 
     async def due_age(self) -> float:
         """Return the seconds for which the oldest due run has waited for a replica."""
-        due = await self.database.read(ownership.due_runs)
+        due = await self.database.read(run_ownership.due_runs)
         now = self.now()
         if not due.has_freed:
             self._freed_since = None

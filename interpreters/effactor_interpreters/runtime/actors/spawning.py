@@ -104,6 +104,14 @@ def create(
     if name is not None and f"{prefix}/{name}" in system.cells:
         raise NameTaken(f"/{system.name}{prefix}/{name}")
 
+    is_simple = how is DEFAULT and pool is None and check is None and _is_simple_class(factory)
+    if is_simple and not (system.traced or system.observed):
+        # A shortcut past the checks and options below, which are a quarter of such a spawn.
+        variables = system.new_context()
+        actor = variables.run(factory)
+        name = name or _generated_name(system, parent, factory, factory)
+        return _added(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
+
     if pool is not None or how is not DEFAULT or _has_options(factory):
         wanted = how if pool is None else pool.front.settings.props
         proxy_factory = dispatchers_of(system).placed(system, factory, wanted, check)
@@ -130,16 +138,7 @@ def create(
         cell = PlainCell(system, actor, parent, path, variables)
     else:
         cell = _configured(ConfiguredCell(system, actor, parent, path, variables), how, factory)
-    system.cells[path] = cell
-    if parent is not None:
-        parent.extras.add_child(cell.ref.name, cell)
-    try:
-        for part in system.parts.configuring:
-            part.configure(cell)
-    except BaseException as error:
-        close(cell, f"failed to start: {quoted(error)}")
-        stopped(cell)
-        raise
+    _added(cell)
 
     if factory is not kind:
         cell.extras.factory = factory
@@ -148,6 +147,30 @@ def create(
         cell.extras.starting = True
     elif not cell.is_plain or system.observed:
         cell.mark_started()
+    return cell
+
+
+def _is_simple_class(factory: Any) -> bool:
+    """Tell whether all that a spawn has to do is to call a class."""
+    if type(factory) is not type:
+        return False
+    behavior = getattr(factory, "__effactor_behavior__", None)  # any class may be given
+    return behavior is not None and behavior.is_simple
+
+
+def _added(cell: ActorCell) -> ActorCell:
+    """Add a new cell to its system and its parent, and let the system's parts set it up."""
+    system = cell.system
+    system.cells[cell.ref.path] = cell
+    if cell.parent is not None:
+        cell.parent.extras.add_child(cell.ref.name, cell)
+    try:
+        for part in system.parts.configuring:
+            part.configure(cell)
+    except BaseException as error:
+        close(cell, f"failed to start: {quoted(error)}")
+        stopped(cell)
+        raise
     return cell
 
 

@@ -198,7 +198,7 @@ class Dispatchers(Part):
         if name not in self.placements:
             hosts: Hosts = self.hosts[name] or _defaults.process_hosts()
             self.placements[name] = hosts.placement(system)
-        return self.placements[name].proxy_factory(factory, check)
+        return self.placements[name].proxy_factory(factory, check)  # pyright: ignore[reportUnknownArgumentType]
 
     def find(self, name: str, cell: Cell) -> Dispatcher | None:
         """Find the threads for an actor; None if it belongs on a host."""

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, cast, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
@@ -31,7 +31,6 @@ from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import Refusal, refuse
 from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
-    Question,
     item_of,
     unpack_item,
 )
@@ -83,9 +82,6 @@ class Raised:
 
 UNFINISHED: Final = frozenset({Marker, Raised, Refusal})
 """The types of those answers of a driver that are no replies."""
-
-_WRAPPERS: Final = frozenset({MessageEnvelope, Question})
-"""The types of those mailbox items that are not their own message."""
 
 
 def batch_steps(system: System) -> Iterator[None]:
@@ -185,7 +181,6 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
     deadline = clock() + BATCH_SECONDS
     reply: Reply | None
     item: Any
-    kind: type[Any]
     failure: BaseException | None = None
     answer: Any
     for _ in range(BATCH):
@@ -195,30 +190,30 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             driver.reset()  # an earlier handler's timeout or cancellation is not this one's
         item = inbox.popleft()
         reply = None
-        kind = type(item)
-        if kind in _WRAPPERS:
+        # The handler is looked up first, so that a bare tell pays for nothing else.
+        handler = cell.behavior.every.get(type(item))
+        if handler is None:
             item, reply = unpack_item(item)
             if reply is not None and reply.done() and not isinstance(item, SystemMessage):
                 continue  # its sender has stopped waiting before the handler began
-            kind = type(item)
+            handler = cell.behavior.every.get(type(item))
         message: Any = item  # what errors and supervision are told of
         try:
-            if kind is MessageEnvelope:
-                envelope = cast("MessageEnvelope", item)
-                message = envelope.message
-                answer = yield from receive(envelope, cell)
-            elif handler := cell.behavior.every.get(kind):
+            if handler is not None:
                 answer = handler(cell.actor, item)
                 if type(answer) is COROUTINE:
                     answer = yield from answer
-                if type(answer) in PLAIN:
+                if answer is None or type(answer) in PLAIN:
                     if reply is None:
                         continue  # the usual end of a tell
                 elif isinstance(answer, WORK):
                     answer = yield from cell.finish(answer, item, time_limit_of(reply))
+            elif type(item) is MessageEnvelope:
+                message = item.message
+                answer = yield from receive(item, cell)
             elif isinstance(item, SystemMessage):
                 message = item.about
-                answer = yield from cell.system.wiring.reactions[kind](cell, item)
+                answer = yield from cell.system.wiring.reactions[type(item)](cell, item)
             else:
                 _find_handler(cell, inbox, item, reply)
                 continue

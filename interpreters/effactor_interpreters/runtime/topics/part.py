@@ -88,11 +88,9 @@ class Topics(Part):
             raise TypeError(
                 f"{kind}.subscriptions must return a list of topics, got {quoted(chosen)}"
             )
-        self.subscribe_all(
-            subscriber, [*cell.behavior.topics, *cast("Iterable[Topic[Any]]", chosen)]
-        )
+        self.subscribe_all(subscriber, [*cell.behavior.topics, *cast("Iterable[object]", chosen)])
 
-    def subscribe_all(self, cell: Cell, topics: list[Topic[Any] | Subscription[Any]]) -> None:
+    def subscribe_all(self, cell: Cell, topics: Iterable[Any]) -> None:
         """Subscribe an actor to topics and subscriptions; anything else is a TypeError."""
         for wanted in topics:
             topics_of(self._system).subscribe(subscription_of("subscriptions", wanted), cell)

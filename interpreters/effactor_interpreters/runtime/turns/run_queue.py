@@ -60,7 +60,7 @@ class Scheduler(Protocol):
         """Return the seconds of a clock that only moves forward."""
         ...
 
-    def schedule(self, callback: Callable[[], object], /) -> None:
+    def schedule(self, drain: Callable[[], None], /) -> None:
         """Call a function soon."""
 
     def let_others_run(self) -> Awaitable[object]:
