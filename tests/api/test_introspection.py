@@ -100,8 +100,8 @@ def test_all_that_is_public_has_its_type_hints(module_name: str) -> None:
 
 
 def test_hints_from_modules_that_load_late_are_the_real_classes() -> None:
-    hint = typing.get_type_hints(effactor.actors.Actor.subscriptions)["return"]
-    assert "effactor.topics.Subscription" in with_public_modules(str(hint))
+    hint = typing.get_type_hints(effactor.programs.Program.fork)["return"]
+    assert "effactor.programs.Fiber" in with_public_modules(str(hint))
     hint = typing.get_type_hints(effactor.actors.Inbox.put)["return"]
     assert asyncio.Future[None] in typing.get_args(hint)
 

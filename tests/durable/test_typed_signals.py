@@ -18,7 +18,6 @@ from lives import DAY, SUSPENDED, as_main, life, outsider, process, simulated
 
 from effactor import (
     ActorSystem,
-    Died,
     Do,
     Program,
     Succeeded,
@@ -29,7 +28,6 @@ from effactor import (
     gather,
     program,
     race,
-    run_free,
 )
 from effactor.errors import MissingAnswer, RunStuck
 from effactor.interpreters import Durable, crash_sweep, dry_run
@@ -129,7 +127,7 @@ def test_the_reason_does_not_quote_the_input_of_a_model() -> None:
 def test_a_type_in_quotes_is_shown_with_them() -> None:
     declared: Any = "str"
     with pytest.raises(TypeError, match="got 'str'"):
-        run_free(free_signal("go", declared))
+        fitted(Signal("go", declared), "sent")
 
 
 @pytest.mark.parametrize("declared", [socket.socket, list[Connected], "Verdict", 5, Verdict.PAID])
@@ -141,7 +139,8 @@ async def test_a_type_that_json_cannot_become_is_refused_before_any_wait(
 
 
 def test_a_dry_run_refuses_such_a_type_too() -> None:
-    assert isinstance(dry_run(free_signal("go", socket.socket).exit()).value, Died)
+    trace = dry_run(free_signal("go", socket.socket))
+    assert "free_signal: type must consist of" in str(trace.outcome)
 
 
 @program

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, final
+from typing import Final, final
 
 from typing_extensions import override
 
@@ -25,9 +25,7 @@ from effactor_interpreters.hosts import host_main
 from effactor_interpreters.hosts.placed_actors import HostPlacement
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
 from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.state.system import System
 
 _MAIN: Final = (
     "import sys; sys.path[:] = sys.argv[3:]; "

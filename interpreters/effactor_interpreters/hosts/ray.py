@@ -21,7 +21,7 @@ import os
 import sys
 from importlib import import_module
 from threading import Thread, current_thread
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from typing import Any, Final, NamedTuple, TypeAlias, final
 
 from typing_extensions import override
 
@@ -29,9 +29,7 @@ from effactor._arguments import Duration, imported, in_seconds
 from effactor_interpreters.hosts.placed_actors import HostPlacement
 from effactor_interpreters.runtime.state.hosts import Buffer, Hosts, LinkPacket, RunningHost
 from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, pieces_of, view_of
-
-if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.system import System
+from effactor_interpreters.runtime.state.system import System
 
 _BYTES_OF_A_CALL: Final = 4 * PIECE
 

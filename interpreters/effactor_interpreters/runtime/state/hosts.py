@@ -7,11 +7,11 @@ from pickle import PickleBuffer
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from effactor._arguments import Duration, count, in_seconds
+from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.runtime.state.system import System
 
 Buffer: TypeAlias = bytes | bytearray | PickleBuffer
 """A large part of a value. It arrives as `bytes` if it is read-only, and else as a `bytearray`."""
