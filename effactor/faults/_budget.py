@@ -55,7 +55,8 @@ class Faults:
         reorder: A message arrives after the next message from the same sender.
         partition: An actor cannot send messages, cannot receive them, or both, for some time. Or
             two groups cannot reach each other, while others reach both.
-        clock: An actor's clock jumps by *skew*, or runs too slow or too fast by *drift*.
+        clock: An actor's clock jumps by 60 seconds, or runs too slow or too fast by 50 %. For other
+            amounts, put `clock(...)` into the *plan*.
         mailbox_full: A sender gets `MailboxFull`; with True only from mailboxes that reject.
         external: A call that `sim.answer` stubs fails or times out. Or it runs, but times out
             nevertheless.
@@ -73,11 +74,10 @@ class Faults:
         heal: Actors that work again after the fault phase. The fault phase ends when the function
             of the scenario ends or is blocked, or after *heal_after*. Then no new faults happen,
             and goals are checked at the end of the run.
-        heal_after: The maximum duration of the fault phase, in seconds of virtual time.
-        lasting: Duration of pauses, delays, partitions and slowness, in seconds. In time mode
-            `async` they may end at any time.
-        skew: Seconds by which a clock jumps.
-        drift: Fraction by which a clock runs too slow or too fast.
+        heal_after: The maximum duration of the fault phase, in seconds of virtual time. Raise it if
+            the scenario lasts longer, so that faults also hit its later part.
+        lasting: Duration of pauses, delays, partitions and slowness, in seconds. Raise it above
+            a lease or a timeout, to test what happens when that expires.
 
     Raises:
         ValueError: If a value is out of range, or no fault is possible.
@@ -109,8 +109,6 @@ class Faults:
         heal: Iterable[Where] | None = None,
         heal_after: Duration = 100.0,
         lasting: Duration = LASTING,
-        skew: Duration = 60.0,
-        drift: float = 0.5,
     ) -> None:
         """Check the arguments."""
         permissions: dict[Kind, Permission] = {
@@ -151,13 +149,6 @@ class Faults:
             self.heal = tuple(path_of("Faults: heal", actor) for actor in heal)
         self.heal_after: float = float(in_seconds("Faults", "heal_after", heal_after, above=True))
         self.lasting: float = float(in_seconds("Faults", "lasting", lasting, above=True))
-        self.skew: float = float(in_seconds("Faults", "skew", skew, above=True))
-        if isinstance(drift, bool) or not isinstance(drift, int | float) or not 0 < drift < 1:  # pyright: ignore[reportUnnecessaryIsInstance]
-            raise ValueError(
-                "Faults: drift must be a fraction between 0 and 1, such as 0.5, got "
-                f"{quoted(drift)}"
-            )
-        self.drift: float = float(drift)
         if not self.plan and not self.most:
             raise ValueError(
                 "Faults: no fault is possible; set a kind, as in Faults(crash=True), or a plan"
@@ -279,7 +270,7 @@ class Faults:
             name = getattr(self.recoverable, "__qualname__", self.recoverable)
             parts.append(f"recoverable={name}")
         parameters = inspect.signature(Faults).parameters
-        for option in ("plan", "heal", "heal_after", "lasting", "skew", "drift"):
+        for option in ("plan", "heal", "heal_after", "lasting"):
             value = getattr(self, option)
             if value != parameters[option].default:
                 parts.append(f"{option}={value!r}")

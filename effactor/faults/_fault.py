@@ -46,6 +46,10 @@ RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-4], "heal", *KINDS[-4:])
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
 LASTING: Final = 10.0
 """The default duration of a temporary fault, in seconds of virtual time."""
+SKEW: Final = 60.0
+"""The seconds by which a clock jumps, unless the fault is planned."""
+DRIFT: Final = 0.5
+"""The fraction by which a clock runs too slow or too fast, unless the fault is planned."""
 
 
 @dataclass(frozen=True, slots=True)

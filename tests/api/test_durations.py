@@ -47,7 +47,7 @@ from effactor.topics import Subscription, topic
 
 # Parameters that are numbers, but no lengths of time.
 OTHER_NUMBERS = {
-    *("audit", "chance", "concurrency", "drift", "factor", "jitter", "percent", "priority", "rate"),
+    *("chance", "concurrency", "drift", "factor", "jitter", "percent", "priority", "rate"),
     *("clock", "began_at", "ended_at", "timestamp", "topic_config"),
 }
 # What the library creates or calls itself, and what takes the reading of a clock.

@@ -443,6 +443,6 @@ def test_permissions_are_values() -> None:
     assert Faults(crash=True) != Faults(crash=1)
     assert Faults(recoverable=eventually_heals, pause=True) != Faults(pause=True)
     assert "recoverable=minority_of(['/a', '/b', '/c'])" in repr(made())
-    assert repr(Faults(pause=True, recoverable=eventually_heals, heal=["/a"], skew=5)) == (
-        "Faults(budget=1, pause=True, recoverable=eventually_heals, heal=('/a',), skew=5.0)"
+    assert repr(Faults(pause=True, recoverable=eventually_heals, heal=["/a"], lasting=5)) == (
+        "Faults(budget=1, pause=True, recoverable=eventually_heals, heal=('/a',), lasting=5.0)"
     )

@@ -402,7 +402,6 @@ WRONG: list[tuple[Any, str]] = [
     (lambda: api.Faults(crash=True, recoverable=3), "recoverable must be a function"),
     (lambda: api.Faults(crash=True, heal="/a"), "heal must be a list of refs or paths"),
     (lambda: api.Faults(crash=True, lasting=-1), "lasting must be a finite number of seconds > 0"),
-    (lambda: api.Faults(crash=True, drift=2), "drift must be a fraction between 0 and 1"),
     (lambda: api.explore(moving(Teller), faults=3), r"explore: faults must be Faults\(...\)"),
     (lambda: api.simulate(moving(Teller), delivery="lifo"), 'delivery must be "fifo", '),
     (

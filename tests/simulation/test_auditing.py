@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from auditing import auditing
 
 from effactor import Actor, Do, free_ask, free_tell, handler, program
 from effactor.errors import NonDeterminism, Violation
@@ -162,21 +163,7 @@ def test_a_share_of_the_runs_is_audited() -> None:
     assert runs(99) == 100
     assert runs(100) == 102
     assert runs(300) == 304
-    assert runs(30, audit=0) == 30
-    assert runs(30, audit=False) == 30
-    assert runs(30, audit=1) == 60
-    assert runs(30, audit=0.5) == 46
-    assert runs(30, strategy="dpor", audit=1) == 60
-
-
-@pytest.mark.parametrize("share", [-0.1, 1.5, "all", None, float("nan")])
-def test_what_is_no_share_is_refused(share: Any) -> None:
-    with pytest.raises(ValueError, match="explore: audit must be a share of the runs, from 0 to 1"):
-        explore(lambda _sim: None, audit=share)
-
-
-def test_without_an_audit_nothing_is_compared() -> None:
-    assert explore(lambda _sim: counts_runs(), schedules=3, audit=0).ok
+    assert runs(30, strategy="dpor") == 31
 
 
 @pytest.mark.search
@@ -190,7 +177,8 @@ def test_a_schedule_that_passed_before_and_fails_now_is_no_finding_of_its_own() 
 
     for strategy in ("exhaustive", "random"):
         attempts.clear()
-        failure = explore(scenario, strategy=strategy, audit=0).failure
+        with auditing(0):
+            failure = explore(scenario, strategy=strategy).failure
         assert failure is not None
         assert isinstance(failure.error, NonDeterminism)
         assert "first run: it passed; second run: it raised AssertionError: full" in str(
@@ -210,7 +198,8 @@ def test_a_finding_that_does_not_come_again_says_so() -> None:
         sim.run(free_ask(sim.spawn(Echo, "echo"), 1))
 
     attempts.append(None)
-    failure = explore(scenario, schedules=10, audit=0).failure
+    with auditing(0):
+        failure = explore(scenario, schedules=10).failure
     assert failure is not None
     assert isinstance(failure.error, Violation)
     assert not hasattr(failure.error, "__notes__")
@@ -231,7 +220,8 @@ def test_runs_that_are_the_same_pass_with_clocks_chance_and_every_strategy() -> 
         return sim.run_all([free_ask(echo, (n, drawn)) for n in range(3)])
 
     for strategy in ("portfolio", "random", "pct", "pos", "dpor", "exhaustive", "deviations"):
-        assert explore(scenario, 40, strategy=strategy, audit=1).ok, strategy
+        with auditing(1):
+            assert explore(scenario, 40, strategy=strategy).ok, strategy
 
 
 def test_a_broken_comparison_would_be_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -251,7 +241,7 @@ sys.path[:0] = {path!r}
 from simulation.test_auditing import depends_on_the_hash_seed
 from effactor.interpreters import explore
 from effactor.interpreters import simulate
-verdict = explore(depends_on_the_hash_seed, 60, strategy="random", audit=1)
+verdict = explore(depends_on_the_hash_seed, 60, strategy="random")
 print(verdict.ok, simulate(depends_on_the_hash_seed).digest)
 """
 

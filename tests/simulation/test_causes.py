@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 import pytest
+from auditing import auditing
 from common import Get, Put
 
 from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handler, program
@@ -182,7 +183,8 @@ def test_a_name_that_is_another_in_each_run_changes_no_schedule() -> None:
         names = [f"request {next(made)}" for _ in range(2)]
         await asyncio.gather(*(asyncio.create_task(asyncio.sleep(1), name=n) for n in names))
 
-    assert explore(scenario, 20, audit=1).ok
+    with auditing(1):
+        assert explore(scenario, 20).ok
 
 
 @pytest.mark.search

@@ -270,7 +270,7 @@ def test_a_story_fits_one_screen() -> None:
         assert state == sorted(state, reverse=True), "\n".join(["x" * 500] * 500)
         raise AssertionError("\n".join(["y" * 500] * 500))
 
-    text = failure_of(scenario, schedules=60, audit=0).explain()
+    text = failure_of(scenario, schedules=60).explain()
     assert len(text.splitlines()) <= 80
     assert max(map(len, text.splitlines())) <= 410
 

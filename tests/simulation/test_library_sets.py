@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
 import pytest
+from auditing import auditing
 
 from effactor.interpreters import explore, simulate
 
@@ -77,7 +78,8 @@ def test_a_task_group_of_anyio_is_cancelled_alike_in_each_run() -> None:
             await asyncio.sleep(1)
             group.cancel_scope.cancel()
 
-    verdict = explore(scenario, schedules=3, audit=1)
+    with auditing(1):
+        verdict = explore(scenario, schedules=3)
     assert verdict.ok, verdict
 
 
@@ -100,5 +102,6 @@ def test_all_tasks_are_cancelled_alike_in_each_run() -> None:
             task.cancel()
         await asyncio.wait(kept)
 
-    verdict = explore(scenario, schedules=20, audit=1)
+    with auditing(1):
+        verdict = explore(scenario, schedules=20)
     assert verdict.ok, verdict

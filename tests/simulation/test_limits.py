@@ -186,7 +186,7 @@ def test_an_unanswered_call_is_made_in_each_schedule() -> None:
     def called() -> None:
         calls.append(None)
 
-    assert explore(lambda sim: sim.run_all([free_call(called)] * 2), 6, audit=0).ok
+    assert explore(lambda sim: sim.run_all([free_call(called)] * 2), 6).ok
     first = len(calls)
     assert first >= 2
     calls.clear()

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 import anyio
 import anyio.abc
 import pytest
+from auditing import auditing
 
 from effactor.errors import EscapedEffect
 from effactor.faults import Faults
@@ -468,7 +469,8 @@ def test_runs_with_tls_are_deterministic_although_sizes_vary() -> None:
             writer.write(b"secret\n")
             assert await reader.readline() == b"secret\n"
 
-    verdict = explore(scenario, schedules=15, audit=1)
+    with auditing(1):
+        verdict = explore(scenario, schedules=15)
     assert verdict.ok, verdict
 
 

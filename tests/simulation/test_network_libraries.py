@@ -8,6 +8,7 @@ from importlib import import_module
 from typing import Any
 
 import pytest
+from auditing import auditing
 
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate
@@ -86,7 +87,8 @@ SCENARIOS = [with_aiohttp, with_uvicorn_and_httpx, with_websockets, with_redis]
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_a_library_runs_unchanged_and_deterministically(scenario: Any) -> None:
-    verdict = explore(scenario, schedules=8, audit=1)
+    with auditing(1):
+        verdict = explore(scenario, schedules=8)
     assert verdict.ok, str(verdict)
 
 

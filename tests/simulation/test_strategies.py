@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from auditing import auditing
 from common import Get
 from effort import SEED, scaled
 from simulation.comparing import Comparison
@@ -213,7 +214,8 @@ def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
         generated(seed, set(), rich=bool(seed % 2))(sim)
         ended += 1
 
-    verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf, audit=0)
+    with auditing(0):
+        verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf)
     assert verdict.exhausted
     assert verdict.runs - ended < 0.05 * verdict.runs
 

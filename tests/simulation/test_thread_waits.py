@@ -201,7 +201,7 @@ def test_a_function_that_takes_a_lock_very_often_does_not_use_up_the_steps() -> 
     async def scenario() -> None:
         await asyncio.to_thread(count)
 
-    verdict = explore(scenario, 1, max_steps=900, audit=0)
+    verdict = explore(scenario, 1, max_steps=900)
     assert verdict.ok, verdict
     assert "further thread switches at calls that need not wait" in str(verdict)
 

@@ -62,6 +62,9 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenar
 _NAMED: Final = 3
 """Timers that a verdict names."""
 
+AUDITED_SHARE: Final = 0.01
+"""The share of the schedules that run twice, to find code that is not deterministic."""
+
 
 @dataclass(frozen=True, slots=True)
 class Failure:
@@ -342,13 +345,13 @@ def explore(
     max_steps: int = MAX_STEPS,
     budget: Duration | None = None,
     progress: Callable[[int, int], object] | None = None,
-    audit: float = 0.01,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
 ) -> Verdict:
     """Run a scenario under many schedules, until one fails or all have passed.
 
-    A schedule is one order of events. The first failure is reduced to a small example.
+    A schedule is one order of events. The first failure is reduced to a small example. The first
+    schedule and 1 % of the others run twice; a difference is the failure `NonDeterminism`.
 
     Args:
         scenario: A program, or a function with `def` or `async def`. If the function has the
@@ -381,9 +384,8 @@ def explore(
         budget: Time limit for the search, in seconds; None for no limit. After a failure, the same
             time is available again to reduce and explain it. Without a limit, shrinking ends when
             nothing more can be removed, or after 60 seconds.
-        progress: A function that is called with the number of runs and the number of steps so far.
-        audit: Fraction of the runs that run twice, to detect non-deterministic code. The first run
-            is always among them. A difference is the failure `NonDeterminism`. 0 for none.
+        progress: A function that is called with the number of runs and the number of steps so far,
+            such as to show the progress of a long search.
         servers: URLs of real Postgres and Redis servers, such as `["redis://localhost:6379/0"]`.
             Connections to these addresses reach the real server, and each request is one step. The
             simulator also connects by itself, to learn who waits for a lock; for Postgres that
@@ -409,11 +411,11 @@ def explore(
     given = Conditions(delivery, faults, jitter, order, max_delay, real)
     conditions = given.checked("explore")
     check_reduction("explore", strategy, conditions)
-    trials = Trials(scenario, seed, max_steps, conditions, audit)
+    trials = Trials(scenario, seed, max_steps, conditions, AUDITED_SHARE)
     plan = trials.plan(strategy)
     if budget is not None:
         budget = to_seconds(budget)
-    _check_search(budget, audit)
+    _check_budget(budget)
     expected = "a function of the number of runs and of steps"
     check_callable("explore", "progress", progress, expected, optional=True)
     request = _Request(trials, schedules, strategy, budget)
@@ -528,15 +530,11 @@ def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
     )
 
 
-def _check_search(budget: Any, audit: Any) -> None:
+def _check_budget(budget: Any) -> None:
     is_number = isinstance(budget, int | float) and not isinstance(budget, bool)
     if budget is not None and not (is_number and budget > 0):
         raise ValueError(
             f"explore: budget must be a number of seconds above 0, or None, got {quoted(budget)}"
-        )
-    if not isinstance(audit, int | float) or not 0 <= audit <= 1:
-        raise ValueError(
-            f"explore: audit must be a share of the runs, from 0 to 1, got {quoted(audit)}"
         )
 
 
