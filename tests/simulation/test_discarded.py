@@ -11,6 +11,7 @@ from typing import Any
 
 from effactor import Actor, ActorRef, Do, Program, free_ask, free_sleep, free_tell, program, pure
 from effactor.interpreters import Simulation, dry_run, explore
+from effactor.programs._structure import on_build
 
 
 class Bank(Actor[str]):
@@ -59,7 +60,7 @@ def test_each_line_that_discards_a_program_is_reported_once() -> None:
         "pay(bank).timeout(1)",
         "free_sleep(1)",
     ]
-    assert not hasattr(Program, "__del__"), "a live system would pay for it"
+    assert on_build.get() is None, "a live system would pay for it"
 
 
 def test_a_program_that_is_stored_passed_on_or_not_chosen_is_not_reported() -> None:
@@ -81,3 +82,18 @@ def test_a_program_that_is_stored_passed_on_or_not_chosen_is_not_reported() -> N
         assert (yield untyped) is None  # it runs, as with `yield from`
 
     assert warned_lines(keeps) == []
+
+
+def test_a_program_that_c_code_has_stored_is_not_reported_after_it_has_run() -> None:
+    @program
+    def collects(bank: ActorRef[str]) -> Do[None, Any]:
+        steps: list[Program[Any, Any]] = []
+        steps.extend(map(bank.free_ask, ["pay"]))
+        yield from steps[0]
+
+    def scenario(sim: Simulation) -> None:
+        sim.run(collects(sim.spawn(Bank)))
+
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        assert explore(scenario, 1).ok

@@ -40,7 +40,6 @@ from effactor.programs._runs import ReportProgress
 from effactor.programs._scopes import PROGRAM_BODY, current_scope
 from effactor.programs._signals import is_reserved
 from effactor.programs._structure import is_program, on_build
-from effactor_interpreters.durable.discarded_programs import DiscardWatcher
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
     EXIT_SIGNAL,
@@ -62,6 +61,7 @@ from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
 from effactor_interpreters.fibers.coordination import Contents
+from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.stepping import Stepping, requesting_table
 
@@ -185,7 +185,7 @@ class Machine:
         self._journal = journal
         self._recorder = ReactionRecorder(journal)
         self._origins = FailureOrigins()
-        self._discards = DiscardWatcher()
+        self._discards = DiscardWatcher(checks_variables=True)
         self._stepping: Stepping[Any, Any] | None = None
 
         self._requests = Requests(self, self._recorder, self.values, self.trace)

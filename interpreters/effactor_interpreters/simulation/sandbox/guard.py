@@ -35,7 +35,7 @@ from effactor_interpreters.fibers.source_lines import (
     is_users,
     line_of,
 )
-from effactor_interpreters.simulation.sandbox import discarded, time_and_random
+from effactor_interpreters.simulation.sandbox import time_and_random
 from effactor_interpreters.simulation.sandbox.asyncio_internals import (
     check_asyncio,
     patch_locks,
@@ -178,10 +178,12 @@ class Campaign(NamedTuple):
 
     Attributes:
         closing: Is closed at its end, before the patches are undone.
+        warned_lines: The files and lines whose discarded programs were reported.
     """
 
     patches: Patches
     closing: ExitStack
+    warned_lines: set[tuple[str, int]]
 
 
 _installed: list[Campaign] = []
@@ -211,7 +213,7 @@ def guarded() -> Generator[None]:
             patches = Patches()
             undo.callback(patches.undo)
             _install(patches)
-            _installed.append(Campaign(patches, undo))
+            _installed.append(Campaign(patches, undo, set()))
             undo.callback(_installed.pop)
             undo.callback(random.setstate, random.getstate())
         yield
@@ -223,7 +225,6 @@ def _install(patches: Patches) -> None:
     from effactor_interpreters.simulation.sandbox.threads import locks, pools
 
     install_proxies(patches)
-    discarded.install(patches)
     time_and_random.install(patches)
     patch_locks(patches)
     patches.put(sys.modules["_weakrefset"], "set", StableSet)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from contextvars import copy_context
 from functools import cached_property, partial
+from pathlib import Path
 from typing import Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
@@ -15,11 +17,13 @@ from effactor._quoting import error_text, quoted
 from effactor.faults._budget import Faults
 from effactor.programs._buggify import decides
 from effactor.programs._program import Program
+from effactor.programs._structure import on_build
 from effactor.programs._typevars import A
 from effactor.traces._canonical import canonical, digest
 from effactor.traces._formats import for_notebooks
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
+from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.simulation.choices.conditions import (
     JITTER,
     Conditions,
@@ -41,7 +45,7 @@ from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.faults.injection import FaultInjector
 from effactor_interpreters.simulation.footprints.footprint import track
 from effactor_interpreters.simulation.reports.explain import in_words, place
-from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
+from effactor_interpreters.simulation.sandbox.guard import Inside, current_campaign, guarded
 from effactor_interpreters.simulation.sandbox.patches import Patches
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -252,6 +256,7 @@ class Setup(NamedTuple):
 def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
     """Run a scenario in a world, and end that."""
     decides.set(partial(buggify_in, world))
+    on_build.set(world.stepper.discards.built)
     value: Any = None
     error: BaseException | None = None
     patches = Patches()
@@ -277,7 +282,23 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         with suppress(AttributeError):  # of a frozen dataclass
             for remark in (*_about_refused(run.refused), *world.connections.remarks()):
                 error.add_note(remark)
+    _warn_of_discards(world.stepper.discards)
     return run
+
+
+def _warn_of_discards(watcher: DiscardWatcher) -> None:
+    """Warn of a forgotten `yield from`, once for each line in a campaign."""
+    watcher.judge_suspect()
+    warned_lines = current_campaign().warned_lines
+    for line, discard in watcher.discards.items():
+        if line in warned_lines:
+            continue
+        warned_lines.add(line)
+        text = (
+            f"{discard.function} builds a program at {Path(discard.file).name}:{discard.line} "
+            'that is never run: write "yield from" before it'
+        )
+        warnings.warn_explicit(text, RuntimeWarning, discard.file, discard.line)
 
 
 def _about_refused(addresses: Sequence[str]) -> list[str]:

@@ -1,7 +1,8 @@
 """`DiscardWatcher`: notices a statement that builds a program and discards it.
 
 `free_call(charge)` without `yield from` does nothing, and the run would report success. A type
-checker finds that, but a durable run must not depend on one.
+checker finds that, but not everybody has one. So a durable run gets stuck, and the simulator warns.
+Each of them sets `on_build` to a watcher. A live run has none, and pays nothing for this module.
 
 Each new node is reported here. The caller's next instruction says what becomes of it: the result of
 a statement is popped at once. A function that returns the node is followed to its caller. Functions
@@ -41,6 +42,7 @@ class Discard(NamedTuple):
     program: Program[Any, Any, Any]
     file: str
     line: int
+    function: str
 
 
 class _Fates(NamedTuple):
@@ -109,17 +111,24 @@ def _fate_in(frame: FrameType) -> _Fate:
 
 @final
 class DiscardWatcher:
-    """Watches the nodes that one run builds."""
+    """Watches the nodes that one run builds.
 
-    def __init__(self) -> None:
+    Attributes:
+        discards: The first discard of each line, by its file and number.
+    """
+
+    def __init__(self, *, checks_variables: bool) -> None:
+        """With *checks_variables*, a program in a variable that nothing reads is discarded, too."""
+        self.discards: Final[dict[tuple[str, int], Discard]] = {}
+        self._checks_variables = checks_variables
         self._suspect: Discard | None = None
         self._storing_frame: FrameType | None = None  # that stores the suspect, and never reads it
-        self._discard: Discard | None = None
 
-    def built(self, node: object, constructor: FrameType) -> None:
-        """Learn of a new node, and the frame of its `__init__`."""
-        if self._suspect is not None:
-            self._judge_suspect()
+    def built(self, node: object, constructor: FrameType | None = None) -> None:
+        """Learn of a new node. *constructor* is the frame of its `__init__`, if not the caller."""
+        self.judge_suspect()
+        if constructor is None:
+            constructor = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         frame = constructor.f_back
         while frame is not None:
             module: str = frame.f_globals.get("__name__", "")
@@ -135,14 +144,17 @@ class DiscardWatcher:
             frame = frame.f_back
 
     def _suspect_of(self, node: object, frame: FrameType, fate: _Fate) -> None:
-        if not is_program(node):
+        if not is_program(node) or (fate == "never read" and not self._checks_variables):
             return
-        self._suspect = Discard(node, frame.f_code.co_filename, frame.f_lineno)
+        code = frame.f_code
+        self._suspect = Discard(node, code.co_filename, frame.f_lineno, code.co_name)
         self._storing_frame = frame if fate == "never read" else None
 
-    def _judge_suspect(self) -> None:
+    def judge_suspect(self) -> None:
+        """Decide about the last node. Call it when the program waits, before it frees that."""
         suspect = self._suspect
-        assert suspect is not None
+        if suspect is None:
+            return
         self._suspect = None
         frame = self._storing_frame
         self._storing_frame = None
@@ -150,14 +162,13 @@ class DiscardWatcher:
             is_discarded = _has_no_other_reference(suspect)
         else:
             is_discarded = any(value is suspect.program for value in frame.f_locals.values())
-        if is_discarded and self._discard is None:
-            self._discard = suspect
+        if is_discarded:
+            self.discards.setdefault((suspect.file, suspect.line), suspect)
 
     def first_discard(self) -> Discard | None:
         """Return a program that was discarded so far. Call it when the program hands over."""
-        if self._suspect is not None:
-            self._judge_suspect()
-        return self._discard
+        self.judge_suspect()
+        return next(iter(self.discards.values()), None)
 
 
 def _has_no_other_reference(suspect: Discard) -> bool:
