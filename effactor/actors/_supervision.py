@@ -308,7 +308,8 @@ class When:
         condition: A function without arguments, `def` or `async def`. It is called at once and then
             repeatedly. If it raises, `shutdown` raises the exception and the system continues.
         then: The shutdown mode to use when the condition is true.
-        poll: Seconds between two calls of *condition*, greater than 0.
+        poll: Seconds between two calls of *condition*, greater than 0. Raise it if a call is
+            expensive, such as a query of a database.
     """
 
     condition: Callable[[], bool | Awaitable[bool]]

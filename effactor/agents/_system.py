@@ -106,7 +106,7 @@ class AgentSystem:
         Args:
             agent: The agent's class, or a function without arguments that returns an agent.
             input: The input of the task.
-            run_id: Name of the run; None creates a name.
+            run_id: Name of the run, by which other code can `abort` it; None creates a name.
             timeout: Time limit for the whole run, in seconds.
             credits: Number of events that the run may be ahead of its reader.
 

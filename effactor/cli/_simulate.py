@@ -181,7 +181,7 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, object]
             "token": failure.token,
             "schedule": failure.schedule,
             "deviations": list(failure.deviations),
-            "trace": json.loads(failure.trace.to_json(indent=None)),
+            "trace": json.loads(failure.trace.to_json()),
         }
     return document
 

@@ -382,7 +382,8 @@ def partition(
         before_event: An actor and the number of its event, such as `("/payment", 3)`; see `crash`.
         after_event: An actor and the number of its event; see `crash`.
         at: See `crash`.
-        one_way: Whether messages from later groups to earlier ones still arrive.
+        one_way: Whether messages from later groups to earlier ones still arrive. Use it to test a
+            leader that still hears the others, but is no longer heard.
         lasting: The duration in seconds; None for no end.
 
     Returns:

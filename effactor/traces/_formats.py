@@ -40,19 +40,18 @@ _MAX_REPR_LENGTH: Final = 1_000  # characters of a repr
 _SAFE_INTEGER: Final = 2**53
 
 
-def to_json(trace: Trace, indent: int | None) -> str:
+def to_json(trace: Trace) -> str:
     """Write a trace as JSON.
 
     Args:
         trace: The trace.
-        indent: Spaces for each level; None puts all on one line.
 
     Returns:
         An object with `records` and `outcome`, its keys sorted.
     """
     records = [jsonable(record)["fields"] for record in trace.records]
     document = {"records": records, "outcome": jsonable(trace.outcome)}
-    return json.dumps(document, indent=indent, sort_keys=True, allow_nan=False)
+    return json.dumps(document, indent=2, sort_keys=True, allow_nan=False)
 
 
 def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:

@@ -56,17 +56,14 @@ class Trace:
         """
         return formats.to_mermaid(self.records)
 
-    def to_json(self, *, indent: int | None = 2) -> str:
+    def to_json(self) -> str:
         """Write the trace as JSON.
-
-        Args:
-            indent: Spaces for each level; None puts all on one line.
 
         Returns:
             An object with `records` and `outcome`. A message is an object with `type` and `fields`,
             without fields that its class excludes from its repr. Equal traces have equal JSON.
         """
-        return formats.to_json(self, indent)
+        return formats.to_json(self)
 
     def to_html(self) -> str:
         """Draw the trace as a sequence diagram in HTML.

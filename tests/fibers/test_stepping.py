@@ -32,6 +32,7 @@ from effactor import (
 from effactor.errors import Timeout
 from effactor.interpreters import Request, Stepping, step
 from effactor.programs import Ask, Operation, Sleep, never
+from effactor_interpreters.fibers.stepping import Stepping
 
 ref: ActorRef[Any] = ActorRef.at("/a")
 
@@ -248,7 +249,9 @@ def test_on_request_sees_each_request_and_may_complete_it_at_once() -> None:
             request.answer()  # the timer, before the program that it limits has begun
 
     parts = [free_call(int), free_call(int), free_call(int), free_call(int).timeout(1)]
-    stepping = step(gather([part.exit() for part in [*parts, free_call(int)]], concurrency=1), take)
+    stepping = Stepping(
+        gather([part.exit() for part in [*parts, free_call(int)]], concurrency=1), take
+    )
     assert stepping.requests == (seen[-1],)
     seen[-1].answer(5)
     assert isinstance(stepping.outcome, Succeeded)

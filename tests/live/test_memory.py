@@ -225,8 +225,8 @@ def test_who_is_idle_keeps_neither_message_nor_reply(how: dict[str, Any]) -> Non
 
 
 def test_dead_letters_are_kept_up_to_a_number_and_a_size() -> None:
-    async def kept(number: int, size: int, messages: list[Any], mailbox: Any = None) -> list[Any]:
-        async with ActorSystem(dead_letters=number, dead_letter_bytes=size) as system:
+    async def kept(number: int, messages: list[Any], mailbox: Any = None) -> list[Any]:
+        async with ActorSystem(dead_letters=number) as system:
             ref: ActorRef[Any] = await system.spawn(Hangs, mailbox=mailbox)
             if mailbox is None:
                 await ref.stop()
@@ -238,14 +238,13 @@ def test_dead_letters_are_kept_up_to_a_number_and_a_size() -> None:
 
     async def main() -> None:
         numbers = list(range(10))
-        assert await kept(3, 1000, numbers) == [7, 8, 9]
-        assert await kept(0, 1000, numbers) == []
-        assert await kept(3, 0, numbers) == []
-        texts = [[str(n) * 1000] for n in numbers]
-        assert await kept(5, 2500, texts) == texts[-2:]
-        assert await kept(5, 2500, [*texts, ["x" * 5000]]) == []
+        assert await kept(3, numbers) == [7, 8, 9]
+        assert await kept(0, numbers) == []
+        texts = [[str(n) * 400_000] for n in numbers]
+        assert await kept(5, texts) == texts[-2:]
+        assert await kept(5, [*texts, ["x" * 2_000_000]]) == []
         # What the rule of a full mailbox discards may be a thousand frames a second.
-        assert await kept(5, 2500, numbers, MemoryMailbox(1, "drop_oldest")) == []
+        assert await kept(5, numbers, MemoryMailbox(1, "drop_oldest")) == []
 
     run(main())
 

@@ -370,7 +370,6 @@ def test_equal_traces_give_equal_json() -> None:
         Trace(records(("tell", ME, TILL, d))) for d in ({"a": 1, "b": 2}, {"b": 2, "a": 1})
     )
     assert first.to_json() == second.to_json()
-    assert "\n" not in first.to_json(indent=None)
 
 
 SHOWING = """

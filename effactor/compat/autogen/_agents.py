@@ -317,20 +317,16 @@ class RoutedAgent:
         runtime: autogen.AgentEngine,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
         factory: Callable[[], Self | Awaitable[Self]],
-        *,
-        skip_class_subscriptions: bool = False,
-        skip_direct_message_subscription: bool = False,
     ) -> AgentType:
         """Register a builder of such agents, and subscribe them.
+
+        They get the `topics` of their class, and those that start with their type and a colon.
 
         Args:
             runtime: The engine.
             type: The name of the new type.
             factory: A function without arguments, `def` or `async def`, that returns an agent. It
                 is called for the first message to the agent.
-            skip_class_subscriptions: Whether to ignore `topics`.
-            skip_direct_message_subscription: Whether to skip the subscription to topics that start
-                with the type's name and a colon, which reach only agents of this type.
 
         Returns:
             The type.
@@ -339,11 +335,9 @@ class RoutedAgent:
             ValueError: If the type is registered already.
         """
         agent_type = await runtime.register_agent_builder(type, factory, expected_class=cls)
-        if not skip_class_subscriptions:
-            for topic in dict.fromkeys(cls.topics):
-                await runtime.subscribe(TopicSubscription(topic, agent_type.type))
-        if not skip_direct_message_subscription:
-            await runtime.subscribe(TopicPrefixSubscription(f"{agent_type.type}:", agent_type.type))
+        for topic in dict.fromkeys(cls.topics):
+            await runtime.subscribe(TopicSubscription(topic, agent_type.type))
+        await runtime.subscribe(TopicPrefixSubscription(f"{agent_type.type}:", agent_type.type))
         return agent_type
 
 
@@ -359,7 +353,6 @@ class ClosureAgent(RoutedAgent):
         *,
         description: str = "",
         subscriptions: Callable[[], Subscriptions | Awaitable[Subscriptions]] = tuple,
-        skip_direct_message_subscription: bool = False,
     ) -> AgentType:
         """Register a function as the handler of a new type of agents.
 
@@ -370,7 +363,6 @@ class ClosureAgent(RoutedAgent):
                 annotation of the message defines which messages it handles.
             description: What the agents do.
             subscriptions: Returns the subscriptions, such as `[DefaultSubscription()]`.
-            skip_direct_message_subscription: See `register`.
 
         Returns:
             The type.
@@ -379,12 +371,7 @@ class ClosureAgent(RoutedAgent):
         class Closure(ClosureAgent):
             handle = message_handler(closure)
 
-        agent_type = await Closure.register(
-            runtime,
-            type,
-            lambda: Closure(description),
-            skip_direct_message_subscription=skip_direct_message_subscription,
-        )
+        agent_type = await Closure.register(runtime, type, lambda: Closure(description))
         # `DefaultSubscription()` reads the type of its agents from this context.
         with AgentInstantiationContext.populate_context((runtime, AgentId(agent_type, "default"))):
             wanted = subscriptions()

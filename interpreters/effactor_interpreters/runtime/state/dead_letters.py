@@ -61,6 +61,9 @@ class DeadLetter:
         return f"DeadLetter(message={message}, target={self.target!r}, reason={self.reason!r})"
 
 
+_MAX_BYTES: Final = 1_000_000  # of all dead letters of a system; their sizes are estimates
+
+
 class DeadLetterLimit:
     """Keeps the dead letters of a system within a number and a size.
 
@@ -68,8 +71,7 @@ class DeadLetterLimit:
     would record such a read, and explore more orders.
     """
 
-    def __init__(self, max_count: int, max_bytes: int) -> None:
-        self._max_bytes = max_bytes
+    def __init__(self, max_count: int) -> None:
         self._total_bytes = 0
         self._sizes: deque[int] = deque(maxlen=max_count)
 
@@ -84,9 +86,9 @@ class DeadLetterLimit:
         self._total_bytes += size
         sizes.append(size)
         dead_letters.append(dead_letter)
-        if self._total_bytes <= self._max_bytes:
+        if self._total_bytes <= _MAX_BYTES:
             return
-        while self._total_bytes > self._max_bytes:
+        while self._total_bytes > _MAX_BYTES:
             self._total_bytes -= sizes.popleft()
         while len(dead_letters) > len(sizes):  # it may be shorter: the user can remove some
             dead_letters.popleft()

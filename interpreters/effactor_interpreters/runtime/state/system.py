@@ -157,7 +157,6 @@ class System:
         ask_timeout: float | None = None,
         slow: float | None = None,
         dead_letters: int = 1000,
-        dead_letter_bytes: int = 1_000_000,
         propagate: Propagate = False,
     ) -> None:
         self.name: str = name or NAMELESS  # the first segment of full paths
@@ -213,7 +212,7 @@ class System:
 
         # Dead letters and listeners.
         self.dead_letters: deque[DeadLetter] = deque(maxlen=dead_letters)
-        self._dead_letter_limit = DeadLetterLimit(dead_letters, dead_letter_bytes)
+        self._dead_letter_limit = DeadLetterLimit(dead_letters)
         self.lost_messages: LostMessages = LostMessages()
         self.observed: bool = False  # whether somebody listens to events
         self.traced: bool = False  # whether all messages travel in envelopes

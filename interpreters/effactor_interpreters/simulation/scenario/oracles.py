@@ -149,8 +149,9 @@ class Oracles:
         """Check that all actors that programs and handlers have started are stopped at the end.
 
         Args:
-            besides: Refs of actors that may still run. Actors that the scenario itself has spawned
-                may always run, and so may the children of all these.
+            besides: Refs of actors that may still run, such as a cache that a program has spawned
+                on purpose. Actors that the scenario itself has spawned may always run, and so may
+                the children of all these.
         """
         allowed = paths("sim.no_leaks", besides, "besides")
 

@@ -145,18 +145,23 @@ def crash_sweep(
             world, which survive the crash, as `setup=charges.clear` does.
         on_start: Is called with the system of each process, before the run starts or resumes. It
             may be async, and spawns plain actors.
-        orders: For a client, the number of orders of events to try; by default 10.
-        crashes: For a client, the most crashes of one trial; by default 1. The places of the later
-            ones are drawn.
-        max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate.
-        late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists.
+        orders: For a client, the number of orders of events to try; by default 10. More find rarer
+            races between runs, and fewer are quicker.
+        crashes: For a client, the most crashes of one trial; by default 1. Use 2 for a fault that
+            shows only if the process dies again while it recovers. The places of the later ones are
+            drawn.
+        max_downtime: The longest downtime to try, in seconds; with 0 each restart is immediate. Set
+            it if a schedule would have to catch up with all that it has missed in 403 days.
+        late_signals: Whether signals may be late. Otherwise all are sent as soon as the run exists,
+            which suits a check that does not allow for their timeouts.
         cancel: Whether the run may be cancelled; *check* then gets `Interrupted()`. It is first
             asked about this exit without any run. If it fails then, as `exit == Succeeded(5)` does,
             it demands a finished run: none is cancelled, and the verdict says so.
         temporal: Whether the sweep fails for a step that cannot travel to a worker of Temporal,
             such as the call of a closure. Otherwise the verdict only names it.
         seed: Chooses the order of concurrent steps, and random numbers.
-        max_steps: Number of simulated events after which a process counts as a livelock.
+        max_steps: Number of simulated events after which a process counts as a livelock. Raise it
+            for a long run.
         token: `Failure.token` of a sweep: only this trial is run, with its seed.
 
     Returns:
