@@ -32,7 +32,6 @@ from effactor import (
 from effactor.errors import Timeout
 from effactor.interpreters import Request, Stepping, step
 from effactor.programs import Ask, Operation, Sleep, never
-from effactor_interpreters.fibers.stepping import Stepping
 
 ref: ActorRef[Any] = ActorRef.at("/a")
 

@@ -11,8 +11,8 @@ import msgspec
 from typing_extensions import override
 
 from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._exception_parts import ExceptionParts, put_together, take_apart
 from effactor._type_hints import arguments_of, substitute
-from effactor.topics._json.errors import new_error
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, within
 
@@ -261,10 +261,14 @@ class Error(OwnShape):
     @override
     def write(self, value: Any) -> Data:
         self.check_class(value)
-        data: dict[str, Any] = {"args": list(value.args), "attributes": vars(value)}
+        parts = take_apart(value)
+        attributes = dict(parts.attributes)
+        if parts.notes:
+            attributes["__notes__"] = list(parts.notes)
+        data: dict[str, Any] = {"args": list(parts.arguments), "attributes": attributes}
         written = self._plain.write(data)
         # The codec compares only the arguments of exceptions.
-        if written["attributes"] != vars(value):
+        if written["attributes"] != attributes:
             raise TypeError("its attributes are not all of JSON's types; make it a dataclass")
         return written
 
@@ -274,7 +278,7 @@ class Error(OwnShape):
         check_kind(data["args"], list)
         check_kind(data["attributes"], dict)
         plain = self._plain.read(data)
-        return new_error(self.cls, plain["args"], plain["attributes"])
+        return put_together(ExceptionParts(self.cls, plain["args"], plain["attributes"]))
 
     @override
     def kinds(self) -> Collection[type]:

@@ -1,9 +1,8 @@
-"""An exception travels as its class, its arguments and its attributes, as it does in a store.
+"""An exception travels as the parts that `take_apart` finds, each in a pickle of its own.
 
 Invariants:
 
-* No constructor runs. Pickle would call it with `args`, which few constructors take. Only a class
-  that has a `__reduce__` of its own is left to that.
+* Only a class that has a `__reduce__` of its own, or a `__del__`, is left to pickle as a whole.
 * The class decides whether a failure is declared, so it arrives whenever the other end has it. A
   part that cannot travel is replaced by `Omitted`, and the text stays as it was.
 * Without its class, an exception arrives as a `RuntimeError` with its text.
@@ -13,18 +12,16 @@ from __future__ import annotations
 
 import traceback
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, NamedTuple
 
-from effactor._declared import NO_DEFAULT
+from effactor._exception_parts import ExceptionParts, fill_in, put_together, take_apart
 from effactor._quoting import class_of, error_text, quoted, text_of
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.storage.values import exception_classes
-from effactor_interpreters.storage.values.class_names import origin_of
-from effactor_interpreters.storage.values.exceptions import stored_attributes
-from effactor_interpreters.storage.values.layouts import Layout, layout_of, set_attributes
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor_interpreters.hosts.engine_interface import LinkPacket
     from effactor_interpreters.hosts.pickling import Copier
 
@@ -50,7 +47,7 @@ class CopiedError(NamedTuple):
 
     content: _ErrorState | LinkPacket | None  # a packet if it has pickled itself
     cause: _ErrorPart | None
-    notes: list[str]
+    notes: Sequence[str]
     summary: str  # its class and its text
     traceback: str
 
@@ -59,18 +56,18 @@ def copy_error(error: BaseException, copier: Copier) -> CopiedError:
     """Pickle the parts of an error. Raise a TypeError if it is a part of itself."""
     if any(error is outer for outer in copier.open_errors):
         raise TypeError("an exception contains itself")
+    parts = take_apart(error)
     writer = _PartWriter(error, copier)
     content: _ErrorState | LinkPacket | None = None
     copier.open_errors.append(error)
     try:
         with suppress(TypeError):
-            content = writer.content()
-        cause = None if error.__cause__ is None else writer.part(error.__cause__, "__cause__")
+            content = writer.content(parts)
+        cause = None if parts.cause is None else writer.part(parts.cause, "__cause__")
     finally:
         copier.open_errors.pop()
-    notes = [str(each) for each in getattr(error, "__notes__", ())]
     summary = f"{type(error).__name__}: {text_of(error)}"
-    return CopiedError(content, cause, notes, summary, _traceback_of(error))
+    return CopiedError(content, cause, parts.notes, summary, _traceback_of(error))
 
 
 def _traceback_of(error: BaseException) -> str:
@@ -87,26 +84,22 @@ class _PartWriter:
         self._copier = copier
         self._parts: dict[int, _ErrorPart] = {}  # by the `id` of the value
 
-    def content(self) -> _ErrorState | LinkPacket:
-        """Take the error apart, or raise a TypeError."""
+    def content(self, parts: ExceptionParts) -> _ErrorState | LinkPacket:
+        """Pickle the class, the arguments and the attributes, or raise a TypeError."""
         error = self._error
-        cls = origin_of(class_of(error))
-        layout = layout_of(cls)
+        cls = parts.cls
         reduces_itself = cls.__module__ != "builtins" and (
             "__reduce__" in vars(cls) or "__reduce_ex__" in vars(cls)
         )
-        if layout is None or reduces_itself:
+        if reduces_itself or hasattr(cls, "__del__"):
             # With `args`, because a constructor that builds the text builds it a second time.
             return self._copier.dump((error, error.args), whole=error)
-        arguments: tuple[object, ...] = error.args
-        if isinstance(error, BaseExceptionGroup):  # a subclass may have other `args`
-            group = cast("BaseExceptionGroup[BaseException]", self._error)  # checked above
-            arguments = (group.message, list(group.exceptions))
-        attributes = _attributes_of(self._error, layout)
         return _ErrorState(
             cls=self._copier.dump(cls),
-            arguments=[self.part(each, f"args[{index}]") for index, each in enumerate(arguments)],
-            attributes={name: self.part(value, name) for name, value in attributes.items()},
+            arguments=[
+                self.part(each, f"args[{index}]") for index, each in enumerate(parts.arguments)
+            ],
+            attributes={name: self.part(value, name) for name, value in parts.attributes.items()},
             text=text_of(self._error),
         )
 
@@ -122,15 +115,6 @@ class _PartWriter:
         return self._parts[id(value)]
 
 
-def _attributes_of(error: BaseException, layout: Layout) -> dict[str, object]:
-    attributes = stored_attributes(error, layout)
-    for name in layout.fields:
-        value = getattr(error, name, NO_DEFAULT)
-        if value is not NO_DEFAULT:
-            attributes[name] = value
-    return attributes
-
-
 def rebuild_error(copied: CopiedError, copier: Copier) -> BaseException:
     """Make the error at the other end. This never fails."""
     reader = _PartReader(copier)
@@ -144,13 +128,8 @@ def rebuild_error(copied: CopiedError, copier: Copier) -> BaseException:
             "its class cannot be rebuilt in this process; it must be installed on both ends, and "
             "its __reduce__ must work if it has one"
         )
-    if copied.cause is not None:
-        cause = reader.part(copied.cause)
-        if not isinstance(cause, BaseException):
-            cause = OmittedError(copied.cause.omission.description)
-        object.__setattr__(error, "__cause__", cause)  # an exception may be frozen
-    if notes:
-        vars(error)["__notes__"] = notes
+    cause = None if copied.cause is None else reader.cause(copied.cause)
+    fill_in(error, ExceptionParts(class_of(error), (), {}, cause, notes))
     if copied.traceback:
         note(error, f"raised in another process:\n{copied.traceback}")
     return error
@@ -169,24 +148,22 @@ class _PartReader:
             whole, arguments = self._copier.load(content)
             BaseException.__init__(whole, *arguments)
             return whole
-        cls = self._copier.load(content.cls)
-        if not exception_classes.read_only_slots(cls).isdisjoint(content.attributes):
-            cls = exception_classes.with_stored_attributes(cls)
-        error = self._instance(cls, content)
+        parts = ExceptionParts(
+            cls=self._copier.load(content.cls),
+            arguments=[self.part(each) for each in content.arguments],
+            attributes={name: self.part(each) for name, each in content.attributes.items()},
+        )
+        error = put_together(parts)
         has_omissions = any(type(value) is Omitted for value in self._values.values())
         if has_omissions and text_of(error) != content.text:
-            error = self._instance(exception_classes.with_stored_text(cls), content)
-            vars(error)[exception_classes.TEXT_ATTRIBUTE] = content.text
+            return put_together(parts, text=content.text)
         return error
 
-    def _instance(self, cls: Any, state: _ErrorState) -> BaseException:
-        arguments = [self.part(each) for each in state.arguments]
-        attributes = {name: self.part(each) for name, each in state.attributes.items()}
-        error = exception_classes.allocated(cls, arguments)
-        BaseException.__init__(error, *arguments)
-        layout = layout_of(cls)
-        set_attributes(error, attributes, {} if layout is None else layout.slots)
-        return error
+    def cause(self, part: _ErrorPart) -> BaseException:
+        cause = self.part(part)
+        if isinstance(cause, BaseException):
+            return cause
+        return OmittedError(part.omission.description)
 
     def part(self, part: _ErrorPart) -> object:
         if id(part) not in self._values:

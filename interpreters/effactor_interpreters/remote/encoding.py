@@ -9,12 +9,12 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, TypeAlias, TypedDict, cast
 
 from effactor import errors
+from effactor._exception_parts import ExceptionParts, put_together, take_apart
 from effactor._module_names import module_of
 from effactor._quoting import class_of, error_text, quoted, text_of
 from effactor.actors._message import declared
 from effactor.errors import AskFailed, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
-from effactor.topics._json.errors import new_error
 from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
 
 if TYPE_CHECKING:
@@ -194,15 +194,12 @@ def _described(
         return _write_part(value, codec)
 
     args = error.args
-    if isinstance(error, OSError):
-        # With the names of the files, which an OSError leaves out of its arguments.
-        args = tuple(OSError.__reduce__(error)[1])
     members: list[_DescribedError] = []
     if issubclass(class_of(error), BaseExceptionGroup):
         group = cast("BaseExceptionGroup[BaseException]", error)  # checked above
         args = group.args[:1]
         members = [_described(message, member, codec, depth) for member in group.exceptions]
-    attributes = {name: value for name, value in vars(error).items() if not name.startswith("__")}
+    attributes = take_apart(error).attributes
     return {
         "types": [_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)],
         "args": [write_part(argument) for argument in args],
@@ -233,7 +230,7 @@ def _rebuilt(message: object, described: _DescribedError, codec: Codec) -> Excep
         # Some built-in errors check their arguments. Then the text is the only argument.
         for arguments in (args, [described["text"]]):
             with suppress(TypeError, ValueError):
-                return new_error(kind, arguments, attributes)
+                return put_together(ExceptionParts(kind, arguments, attributes))
     return RuntimeError(described["line"])
 
 

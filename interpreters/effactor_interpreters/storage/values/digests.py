@@ -20,11 +20,11 @@ from types import BuiltinMethodType, GenericAlias, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._declared import NO_DEFAULT, declared_fields
+from effactor._exception_parts import take_apart
 from effactor._fields import fields
 from effactor._quoting import class_of
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.exceptions import stored_attributes
 from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import (
     Layout,
@@ -165,8 +165,8 @@ class Digester:
         elif models.is_validation_error(layout.cls):
             field_values = [("errors", error.errors(include_url=False))]
         argument_ids = set(map(id, error.args))
-        for name, content in stored_attributes(error, layout).items():
-            if id(content) not in argument_ids:
+        for name, content in take_apart(error).attributes.items():
+            if name not in layout.fields and id(content) not in argument_ids:
                 field_values.append((name, content))
         text = self._with_fields(error, field_values)
         # What cannot be stored of an exception is omitted, so a replay could not compare it anyway.

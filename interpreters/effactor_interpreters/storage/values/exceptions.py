@@ -1,4 +1,4 @@
-"""The state of an exception. A part that cannot be stored is replaced by `Omitted`.
+"""The parts of an exception as a state. One that cannot be stored is replaced by `Omitted`.
 
 Besides the keys of `objects`, it has these:
 
@@ -18,17 +18,12 @@ import traceback
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._declared import NO_DEFAULT
+from effactor._exception_parts import ExceptionParts, StoredText, fill_in, put_together, take_apart
 from effactor._quoting import class_of, error_text, quoted, text_of, without_addresses
 from effactor_interpreters.storage.values import exception_classes, models
-from effactor_interpreters.storage.values.class_names import declared_name, origin_of
+from effactor_interpreters.storage.values.class_names import declared_name
 from effactor_interpreters.storage.values.display import text_of_data
-from effactor_interpreters.storage.values.layouts import (
-    Layout,
-    can_be_attribute,
-    layout_of,
-    other_attributes,
-    set_attributes,
-)
+from effactor_interpreters.storage.values.layouts import Layout, layout_of
 from effactor_interpreters.storage.values.objects import (
     checked_attribute,
     fill_in_defaults,
@@ -43,6 +38,8 @@ from effactor_interpreters.storage.values.refusal import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 
@@ -51,20 +48,13 @@ _NOTED_FRAMES: Final = 5
 _LONGEST_TEXT: Final = 10_000  # characters of a text that is stored instead of a part
 
 
-def stored_attributes(error: BaseException, layout: Layout) -> dict[str, object]:
-    """Return the attributes of an exception that are no fields, as far as reading accepts them."""
-    attributes = other_attributes(error, layout)
-    if isinstance(error, BaseExceptionGroup):
-        del attributes["message"], attributes["exceptions"]
-    return {name: content for name, content in attributes.items() if can_be_attribute(name, layout)}
-
-
 @final
 class ExceptionWriter:
     """Writes one exception."""
 
     def __init__(self, error: BaseException, layout: Layout, writer: ValueWriter) -> None:
         self._error = error
+        self._parts = take_apart(error)
         self._layout = layout
         self._writer = writer
         self._state: dict[str, object] = {}
@@ -72,7 +62,7 @@ class ExceptionWriter:
 
     def write(self) -> dict[str, object]:
         """Return the exception as JSON data."""
-        cls = origin_of(class_of(self._error))
+        cls = self._parts.cls
         classes = self._writer.vocabulary.classes
         name = classes.stored_name(cls)
         omitted_before = self._writer.omitted_count
@@ -87,29 +77,30 @@ class ExceptionWriter:
         has_omissions = self._writer.omitted_count > omitted_before
         if models.is_validation_error(cls):
             self._write_validation(self._error)
-        elif has_omissions or isinstance(self._error, exception_classes.StoredText):
+        elif has_omissions or isinstance(self._error, StoredText):
             restored = cast("BaseException", self._writer.reader.read(data))  # written just above
             if _text(restored) != _text(self._error):
                 self._state["!text"] = self._writer.write(_text(self._error))
         return data
 
     def _write_arguments(self) -> None:
-        if issubclass(class_of(self._error), BaseExceptionGroup):
-            group = cast("BaseExceptionGroup[BaseException]", self._error)  # checked above
-            self._state["!message"] = self._part(group.message, "message")
-            self._state["!exceptions"] = [self._exception(member) for member in group.exceptions]
+        if issubclass(self._parts.cls, BaseExceptionGroup):
+            message, members = cast("tuple[str, list[BaseException]]", self._parts.arguments)
+            self._state["!message"] = self._part(message, "message")
+            self._state["!exceptions"] = [self._exception(member) for member in members]
             self._argument_indices.clear()
             return
         # The constructor of a dataclass also puts its fields into `args`.
         is_hidden = any(field.is_hidden for field in self._layout.fields.values())
         self._state["!args"] = [
             self._part(argument, f"args[{index}]", is_hidden=is_hidden)
-            for index, argument in enumerate(self._error.args)
+            for index, argument in enumerate(self._parts.arguments)
         ]
 
     def _write_attributes(self, *, is_named: bool) -> None:
+        attributes = dict(self._parts.attributes)
         for name, field in self._layout.fields.items():
-            content = getattr(self._error, name, NO_DEFAULT)
+            content = attributes.pop(name, NO_DEFAULT)
             data = self._part(content, name, is_hidden=field.is_hidden)
             if not is_named:  # a substitute for the class declares no fields
                 self._state[f".{name}"] = data
@@ -117,18 +108,18 @@ class ExceptionWriter:
                 self._state[f"?{name}"] = data
             else:
                 self._state[name] = data
-        for name, content in stored_attributes(self._error, self._layout).items():
+        for name, content in attributes.items():
             if id(content) in self._argument_indices:
                 self._state[f"={name}"] = self._argument_indices[id(content)]
             else:
                 self._state[f".{name}"] = self._part(content, name)
 
     def _write_cause_and_notes(self) -> None:
-        cause = self._error.__cause__
+        cause = self._parts.cause
         if cause is not None:
             index = self._argument_indices.get(id(cause))
             self._state["!cause"] = self._exception(cause) if index is None else index
-        notes = [str(note) for note in vars(self._error).get("__notes__", ())]
+        notes = list(self._parts.notes)
         if self._error is self._writer.defect:
             notes += _where_raised(self._error)
         if notes:
@@ -230,63 +221,65 @@ def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueRea
     if not bases or not all(issubclass(base, BaseException) for base in bases):
         raise RefusedPart("expected exceptions as the bases of an exception")
     cls = exception_classes.unnamed_class(name, bases)
-    error = read_exception(cls, state, reader)
-    if issubclass(cls, exception_classes.StoredText):
-        set_attributes(error, {exception_classes.TEXT_ATTRIBUTE: expect(text, str)}, {})
-    return error
+    if issubclass(cls, StoredText):  # a substitute, which has no `__str__` of the class
+        return read_exception(cls, state, reader, text=expect(text, str))
+    return read_exception(cls, state, reader)
 
 
-def read_exception(cls: Any, state: dict[str, object], reader: ValueReader) -> BaseException:
-    """Make an exception."""
-    if "!text" in state:
-        cls = exception_classes.with_stored_text(cls)
-    elif not models.is_validation_error(cls):
-        read_only = exception_classes.read_only_slots(cls)
-        if any(key[1:] in read_only for key in state):
-            cls = exception_classes.with_stored_attributes(cls)
+def read_exception(
+    cls: Any, state: dict[str, object], reader: ValueReader, *, text: str | None = None
+) -> BaseException:
+    """Make an exception. *text* is what `str` is to return, if the state does not say that."""
     layout = layout_of(cls)
     if layout is None:
         raise RefusedPart(f"a {cls.__name__} cannot be stored, because it has a __del__")
-    error = _with_arguments(cls, state, reader)
-    arguments: tuple[object, ...] = vars(BaseException)["args"].__get__(error)
+    if models.is_validation_error(cls):
+        error = _read_validation_error(cls, state, reader)
+        fill_in(error, _read_parts(layout, error.args, state, reader))
+        return error
+    parts = _read_parts(layout, _read_arguments(cls, state, reader), state, reader)
+    if "!text" in state:
+        text = expect(reader.for_user_code.read(state["!text"]), str)
+    return put_together(parts, text=text)
+
+
+def _read_validation_error(
+    cls: Any, state: dict[str, object], reader: ValueReader
+) -> BaseException:
+    settings, lines, _summary = expect_list(state["!validation"], 3)
+    read_list = reader.for_user_code.read_list
+    return models.validation_error_of(
+        cls, read_list(expect_list(settings)), read_list(expect_list(lines))
+    )
+
+
+def _read_arguments(cls: Any, state: dict[str, object], reader: ValueReader) -> list[object]:
+    if not issubclass(cls, BaseExceptionGroup):
+        return reader.read_list(expect_list(state["!args"]))
+    members = reader.read_list(expect_list(state["!exceptions"]))
+    message = expect(reader.read(state["!message"]), str)
+    return [message, [_checked_exception(member) for member in members]]
+
+
+def _read_parts(
+    layout: Layout, arguments: Sequence[object], state: dict[str, object], reader: ValueReader
+) -> ExceptionParts:
     attributes = read_attributes(layout, state, reader)
     for key, index in state.items():
         if key.startswith("="):
             attributes[checked_attribute(key[1:], layout)] = arguments[expect(index, int)]
     fill_in_defaults(layout, attributes)
+    notes: list[str] = []
     if "!notes" in state:
-        notes = reader.for_user_code.read_list(expect_list(state["!notes"]))
-        attributes["__notes__"] = [expect(note, str) for note in notes]
-    if "!text" in state:
-        text = reader.for_user_code.read(state["!text"])
-        attributes[exception_classes.TEXT_ATTRIBUTE] = expect(text, str)
-    set_attributes(error, attributes, layout.slots)
+        stored_notes = reader.for_user_code.read_list(expect_list(state["!notes"]))
+        notes = [expect(note, str) for note in stored_notes]
+    cause = None
     if "!cause" in state:
-        cause = _read_cause(state["!cause"], arguments, reader)
-        vars(BaseException)["__cause__"].__set__(error, _checked_exception(cause))
-    return error
+        cause = _checked_exception(_read_cause(state["!cause"], arguments, reader))
+    return ExceptionParts(layout.cls, arguments, attributes, cause, notes)
 
 
-def _with_arguments(cls: Any, state: dict[str, object], reader: ValueReader) -> BaseException:
-    if models.is_validation_error(cls):
-        settings, lines, _summary = expect_list(state["!validation"], 3)
-        read_list = reader.for_user_code.read_list
-        return models.validation_error_of(
-            cls, read_list(expect_list(settings)), read_list(expect_list(lines))
-        )
-    arguments: list[object]
-    if issubclass(cls, BaseExceptionGroup):
-        members = reader.read_list(expect_list(state["!exceptions"]))
-        message = expect(reader.read(state["!message"]), str)
-        arguments = [message, [_checked_exception(member) for member in members]]
-    else:
-        arguments = reader.read_list(expect_list(state["!args"]))
-    error = exception_classes.allocated(cls, arguments)
-    BaseException.__init__(error, *arguments)
-    return error
-
-
-def _read_cause(data: object, arguments: tuple[object, ...], reader: ValueReader) -> object:
+def _read_cause(data: object, arguments: Sequence[object], reader: ValueReader) -> object:
     if type(data) is int:
         return arguments[data]
     try:
@@ -297,7 +290,7 @@ def _read_cause(data: object, arguments: tuple[object, ...], reader: ValueReader
         return OmittedError(text_of_data(data))
 
 
-def _checked_exception(part: object) -> object:
+def _checked_exception(part: object) -> BaseException:
     if not issubclass(class_of(part), BaseException):
         raise RefusedPart(f"expected an exception, got {type(part).__name__}")
-    return part
+    return cast("BaseException", part)  # checked above

@@ -8,12 +8,19 @@ from __future__ import annotations
 import builtins
 from copy import deepcopy
 from enum import EnumType
-from functools import cached_property, lru_cache
+from functools import lru_cache
 from types import FunctionType, MemberDescriptorType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
-from typing_extensions import override
-
+from effactor._attributes import (
+    ATTRS_HASH,
+    Unannounced,
+    members_of,
+    native_base,
+    set_attributes,
+    slots_of,
+    undeclared_attributes,
+)
 from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._quoting import class_of, names_in_repr
 from effactor_interpreters.storage.values.forms import FORMS
@@ -22,22 +29,7 @@ from effactor_interpreters.storage.values.subclasses import (
     BASES,
     BuiltinBase,
     builtin_base,
-    native_base,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-_ATTRS_HASH: Final = "_attrs_cached_hash"  # of `cache_hash=True`; it differs between processes
-_NOT_STATE: Final = frozenset(
-    {
-        *(_ATTRS_HASH, "__msgspec_cached_hash__", "__orig_class__", "__suppress_context__"),
-        # `models` stores these.
-        *("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_private__"),
-    }
-)
-# `AttributeError.obj` can be any object of the user's, which nobody has asked to store.
-_OBJECT_OF_ATTRIBUTE_ERROR: Final = vars(AttributeError)["obj"]
 
 
 class Layout(NamedTuple):
@@ -68,14 +60,14 @@ def layout_of(cls: Any) -> Layout | None:
             return None
     if _is_named_tuple(cls):
         base = None
-    members = _members(cls)
+    members = members_of(cls)
     if "__del__" in members:  # it would be run with forged attributes
         return None
     covered_by_base = () if base is None else base.cls.__mro__
     slots = {
-        name: member
-        for name, member in members.items()
-        if type(member) is MemberDescriptorType and member.__objclass__ not in covered_by_base
+        name: slot
+        for name, slot in slots_of(cls).items()
+        if slot.__objclass__ not in covered_by_base
     }
     has_builtin_repr = base is not None and cls.__repr__ is base.cls.__repr__
     shown_fields = names_in_repr(cls)
@@ -96,16 +88,10 @@ def layout_of(cls: Any) -> Layout | None:
     )
 
 
-@lru_cache(maxsize=1024)
-def _members(cls: Any) -> dict[str, Any]:
-    """Return the attributes of a class, also the inherited ones, without calling a descriptor."""
-    return {name: member for owner in cls.__mro__[::-1] for name, member in owner.__dict__.items()}
-
-
 def _caches_hash(cls: Any) -> bool:
     """Return whether attrs has given the class a `__hash__` that keeps its result."""
     code = getattr(cls.__hash__, "__code__", None)
-    return code is not None and _ATTRS_HASH in code.co_names
+    return code is not None and ATTRS_HASH in code.co_names
 
 
 def _is_struct(cls: Any) -> bool:
@@ -118,34 +104,7 @@ def _is_named_tuple(cls: Any) -> bool:
 
 def other_attributes(value: object, layout: Layout) -> dict[str, object]:
     """Return the attributes that are no fields, such as `__post_init__` sets; without caches."""
-    attributes: dict[str, object] = {}
-    if layout.cls.__dictoffset__:
-        for name, content in vars(value).items():
-            is_excluded = name in layout.fields or name in _NOT_STATE
-            if is_excluded:
-                continue
-            is_cache = type(getattr(layout.cls, name, None)) is cached_property
-            if not is_cache:
-                attributes[name] = content
-    for name, slot in layout.slots.items():
-        if name in layout.fields or name in _NOT_STATE or slot is _OBJECT_OF_ATTRIBUTE_ERROR:
-            continue
-        content = getattr(value, name, NO_DEFAULT)
-        # An OSError whose `filename` was set to None has another text than one that never had it.
-        is_unset = content is None and native_base(slot.__objclass__) is slot.__objclass__
-        if content is not NO_DEFAULT and not is_unset:
-            attributes[name] = content
-    return attributes
-
-
-def can_be_attribute(name: str, layout: Layout) -> bool:
-    """Return False for a name under which a stored attribute could change what code is run."""
-    if name in _NOT_STATE or (name.startswith("__") and name.endswith("__")):
-        return False
-    member: object = _members(layout.cls).get(name)
-    if hasattr(class_of(member), "__set__"):  # a slot, or a property, which wins anyway
-        return True
-    return not (hasattr(class_of(member), "__get__") or callable(member))
+    return undeclared_attributes(value, layout.fields, layout.slots)
 
 
 def default_of(field: DeclaredField, layout: Layout) -> object:
@@ -209,32 +168,9 @@ def instance_of(layout: Layout, attributes: dict[str, object], plain: object = N
     else:
         instance = object.__new__(cls)
     if layout.caches_hash:
-        attributes[_ATTRS_HASH] = None
+        attributes[ATTRS_HASH] = None
     set_attributes(instance, attributes, layout.slots)
     return instance
-
-
-def set_attributes(
-    instance: object, attributes: Mapping[str, object], slots: Mapping[str, MemberDescriptorType]
-) -> None:
-    """Set attributes without calling any `__setattr__` or property."""
-    for name, content in attributes.items():
-        if content is NO_DEFAULT:
-            continue
-        if name in slots:
-            slots[name].__set__(instance, content)
-        else:
-            object.__getattribute__(instance, "__dict__")[name] = content
-
-
-class Unannounced:
-    """As the first base of a class, it keeps the `__init_subclass__` of the others from running."""
-
-    __slots__ = ()
-
-    @override
-    def __init_subclass__(cls) -> None:
-        """Do not register the class, and do not demand arguments."""
 
 
 def _struct(cls: Any, fields: dict[str, object]) -> object:

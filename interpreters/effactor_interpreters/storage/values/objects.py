@@ -18,12 +18,12 @@ from __future__ import annotations
 from enum import Enum, Flag
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._attributes import can_be_attribute
 from effactor._declared import NO_DEFAULT
 from effactor._quoting import quoted
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.layouts import (
     Layout,
-    can_be_attribute,
     default_of,
     instance_of,
     other_attributes,
@@ -122,7 +122,7 @@ def read_attributes(
 
 def checked_attribute(name: str, layout: Layout) -> str:
     """Return the name of an attribute, unless it is special or would shadow a method."""
-    if name not in layout.fields and not can_be_attribute(name, layout):
+    if name not in layout.fields and not can_be_attribute(name, layout.cls):
         what = f"the attribute {name!r} of {layout.cls.__name__}"
         raise RefusedPart(f"{what} is special, or has the name of a method; rename it")
     return name

@@ -13,9 +13,10 @@ from collections import OrderedDict
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial
-from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
+
+from effactor._attributes import native_base
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -87,21 +88,6 @@ BASES: Final = {
         _of_attributes(timedelta, "days", "seconds", "microseconds"),
     )
 }
-
-_IMMUTABLE_TYPE: Final = 1 << 8  # a flag that no class statement sets
-
-
-def native_base(cls: Any) -> Any:
-    """Return the nearest class that is written in C: it decides what an instance consists of."""
-    while not (cls.__flags__ & _IMMUTABLE_TYPE or has_native_allocator(cls)):
-        cls = cls.__base__
-    return cls
-
-
-def has_native_allocator(cls: Any) -> bool:
-    """Return whether the class itself has a `__new__` that is written in C."""
-    allocator = cls.__dict__.get("__new__")
-    return isinstance(allocator, BuiltinFunctionType) and allocator.__self__ is cls
 
 
 def builtin_base(cls: Any) -> BuiltinBase | None:
