@@ -114,6 +114,7 @@ class StepCheckpoints:
         self._stop_if_ended()
         if checkpoint.work not in self._stored:
             listed = await self._retrying(partial(self._table.listed, checkpoint.work))
+            # Another task of the step may have listed them meanwhile, and stored more since.
             self._stored.setdefault(checkpoint.work, {each.path: each for each in listed})
         self._reached.add(checkpoint.path)
         if checkpoint.path in self._stored[checkpoint.work]:
@@ -153,6 +154,7 @@ class StepCheckpoints:
 
     def warn_of_unreached(self) -> None:
         """Tell of stored checkpoints that a step has not come to, although it has succeeded."""
+        # A checkpoint inside of one that was skipped cannot have been reached.
         names = [
             checkpoint.name
             for of_work in self._stored.values()
@@ -209,4 +211,5 @@ class StepCheckpoints:
     def _refuse(self) -> NoReturn:
         self.has_ended = True
         self._has_refused = True
+        # It is no `Exception`, so the step does not catch it. The performer then raises `error`.
         raise asyncio.CancelledError from None

@@ -10,6 +10,8 @@ from effactor.programs._exits import Succeeded
 from effactor_interpreters.storage.values import Values
 
 _LONGEST_DEFAULT_ID: Final = 120  # characters
+_DIGEST_BYTES: Final = 16
+_SHORTENED_ID: Final = re.compile(rf".*~[0-9a-f]{{{2 * _DIGEST_BYTES}}}")  # two digits for a byte
 
 
 def default_id(key: str) -> str:
@@ -17,13 +19,13 @@ def default_id(key: str) -> str:
     if len(key) <= _LONGEST_DEFAULT_ID:
         return key
     # Otherwise the ids in a chain of runs that start each other would grow without end.
-    digest = blake2b(key.encode(), digest_size=16).hexdigest()
+    digest = blake2b(key.encode(), digest_size=_DIGEST_BYTES).hexdigest()
     return f"{key[: _LONGEST_DEFAULT_ID // 2]}~{digest}"
 
 
 def is_default_id(started: str, parent: str, position: str) -> bool:
     """Tell whether an id is one that `default_id` makes for a step, with whatever seed."""
-    if re.fullmatch(r".*~[0-9a-f]{32}", started):
+    if _SHORTENED_ID.fullmatch(started):
         return True
     return started.startswith(f"{parent}/") and started.endswith(f"/{position}")
 

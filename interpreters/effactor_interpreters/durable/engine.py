@@ -224,6 +224,7 @@ async def take_turns(slices: Iterator[None], turn: asyncio.Lock) -> None:
                 is_finished = True
             else:
                 is_finished = False
+            # Under the lock, or many replays would each run a slice in the same turn of the loop.
             await asyncio.sleep(0)
         if is_finished:
             return

@@ -33,7 +33,7 @@ BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticke
 CRON: Final = "cron"  # the argument of the sleep of a `free_cron`: its expression and zone
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
-_END_OF_9999: Final = 253_402_300_799
+_END_OF_9999: Final = 253_402_300_799  # seconds since 1970; a `datetime` cannot be later
 
 
 class JournalEvent(NamedTuple):

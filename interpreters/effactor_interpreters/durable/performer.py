@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 LOG: Final = logging.getLogger("effactor.durable")
-_LONGEST_CHAIN: Final = 20
+_LONGEST_CHAIN: Final = 20  # of causes, which may form a cycle
 
 
 class StepOutcome(NamedTuple):
@@ -131,11 +131,13 @@ class Performer:
         except asyncio.CancelledError:
             if checkpoints.error is None:
                 raise
+            # The checkpoints have stopped the step by this cancellation, and know the reason.
             raise checkpoints.error from None
         finally:
             checkpoints.has_ended = True
         if self._system.closing:  # an ask has failed only because its actor was stopped
             raise asyncio.CancelledError
+        # The code of the step may have caught the cancellation, and returned all the same.
         if checkpoints.error is not None:
             raise checkpoints.error
         return outcome
@@ -266,6 +268,7 @@ def with_traceback_of(original: BaseException | None, decoded: Any) -> Any:
     for _ in range(_LONGEST_CHAIN):
         if original is None or not isinstance(copy, BaseException):
             break
+        # The method of the base class, because the user's class may override it.
         BaseException.with_traceback(copy, original.__traceback__)
         original = _cause_of(original)
         copy = _cause_of(copy)

@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 _AT_ONCE: Final = 0.0  # the `usable_at` of a permit that has not rested
 _FORGOTTEN_FOR_EACH_NEW_RATE: Final = 10
 _PRUNED_AT_ONCE: Final = 200
+# It is unprintable, and so in no name. All names with a prefix sort before the prefix and this.
+_LAST_CHARACTER: Final = "\U0010ffff"
 
 
 class PermitRequest(NamedTuple):
@@ -168,6 +170,7 @@ class _LimitRow:
 
 
 _ROW: Final = "name, size, per, stated_by, holding, waiting, resting, rests_until"
+# The update changes nothing. It is there to lock an existing row, and to return it.
 _LOCK_OR_CREATE: Final = f"""
     INSERT INTO effactor_limits AS old (name, size, per, stated_by) VALUES ($1, $2, $3, $4)
     ON CONFLICT (name) DO UPDATE SET size = old.size RETURNING {_ROW}
@@ -247,6 +250,7 @@ def change(
             usable_at[grant.ticket] = grant.usable_at
         else:
             others.append(grant)
+    # Each new rate deletes some idle ones, so that rates with ids in their names do not pile up.
     if is_new and row.per:
         yield from forget_idle(first.now, _FORGOTTEN_FOR_EACH_NEW_RATE)
     return LimitChanges(usable_at, conflicts, others)
@@ -272,6 +276,7 @@ def give_back(request: PermitRequest, ticket: str, *, was_used: bool) -> Transac
 
 def give_back_all(run: str, now: float) -> Transaction[list[Grant]]:
     """Remove all tickets of a run that has ended without its finalizers, and serve their lines."""
+    # The limits are locked in the order of their names, so that two such calls cannot deadlock.
     find = "SELECT limit_name, ticket FROM effactor_tickets WHERE run = $1 ORDER BY limit_name, n"
     tickets: dict[str, list[str]] = {}
     for name, ticket in (yield from execute(find, run)):
@@ -292,14 +297,14 @@ def holders() -> Transaction[list[Grant]]:
 
 def holders_to_watch(scope: str) -> Transaction[list[PermitHolder]]:
     """List the holders in a scope that have not been told, or for whose permits others wait."""
-    beyond = scope + "\U0010ffff"  # which is in no name: it is unprintable
+    beyond = scope + _LAST_CHARACTER
     rows = yield from execute(_HOLDERS_TO_WATCH, scope, beyond)
     return [PermitHolder(n, bool(is_announced), Grant(*grant)) for n, is_announced, *grant in rows]
 
 
 def waits(now: float, scope: str = "") -> Transaction[LimitWaits]:
     """Measure the tickets of a scope that wait in a line, or for the end of a rest."""
-    beyond = scope + "\U0010ffff"
+    beyond = scope + _LAST_CHARACTER
     of_other_scope = "" if scope else "%\t%"  # a scope ends with a tab, and no name has one
     [[total, oldest]] = yield from execute(_WAITS, now, scope, beyond, of_other_scope)
     return LimitWaits(total, max(now - oldest, 0.0)) if total else LimitWaits()
@@ -337,6 +342,7 @@ def _locked(request: PermitRequest) -> Transaction[_LimitRow]:
 
 def _add(row: _LimitRow, requests: list[PermitRequest]) -> Transaction[dict[str, float | None]]:
     """Add tickets, unless they exist; return the `usable_at` of each."""
+    # Nobody overtakes the line: while tickets wait, `_serve` gives out the permits.
     free = 0 if row.waiting else row.size - row.holding - row.resting
     tickets = [
         (request.key, row.name, request.run, request.now, _AT_ONCE if index < free else None)
@@ -350,6 +356,7 @@ def _add(row: _LimitRow, requests: list[PermitRequest]) -> Transaction[dict[str,
         else:
             usable_at[ticket] = _AT_ONCE
             row.holding += 1
+    # A ticket that was not inserted is that of a repeated step, and keeps what it has.
     repeated = [(request.key,) for request in requests if request.key not in usable_at]
     earlier = yield from execute_many(_FIND_TICKET, repeated)
     return usable_at | {found[0]: found[1] for found in earlier}
@@ -364,6 +371,7 @@ def _remove(row: _LimitRow, was_used: dict[str, bool], now: float) -> Transactio
             row.waiting -= 1
             continue
         row.holding -= 1
+        # A permit that was not used keeps the rest that it had.
         rests_until = now + row.per if was_used[ticket] else usable_at
         if rests_until > now:
             rests.append((row.name, rests_until))

@@ -33,6 +33,7 @@ RANDOM: Final = "r"
 UUID: Final = "u"
 
 _LONGEST_PATH: Final = 60  # characters; a longer one is replaced by its digest
+_PATH_DIGEST_BYTES: Final = 10
 
 
 class BranchOwner(Protocol):
@@ -134,6 +135,7 @@ def comes_before(first: str, second: str) -> bool:
         if one != other:
             if not (one.isdigit() and other.isdigit()):
                 return True  # a path is so long that it has a digest, so it may be
+            # The parts of a position alternate: a number within a branch, then a branch's index.
             is_index_of_branch = depth % 2 == 1
             return not is_index_of_branch and int(one) < int(other)
     return False
@@ -143,7 +145,7 @@ def _child(
     owner: BranchOwner, parent: str, index: int, program: Program[Any, Any, Any]
 ) -> NumberedBranch:
     if len(parent) > _LONGEST_PATH:
-        parent = blake2b(parent.encode(), digest_size=10).hexdigest()
+        parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
     return NumberedBranch(owner, f"{parent}.{index}.", program)
 
 
@@ -152,6 +154,7 @@ def _call_in(program: Any) -> object | None:
     while program is not None:
         if class_of(program) is Block:
             return [program.function.function.__name__, program.args, program.kwargs]
+        # `traverse` makes each branch as `FlatMap(Pure(item), function)`.
         if class_of(program) is FlatMap and class_of(program.source) is Pure:
             return [program.source.value]
         program = getattr(program, "source", None)

@@ -106,6 +106,7 @@ class Programs:
         except Unencodable as error:
             reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # [1] is args, [2] kwargs
             raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
+        # Without defaults, so that the digest is the same whether one is written or left out.
         not_default = {
             parameter: value
             for parameter, value in arguments.items()

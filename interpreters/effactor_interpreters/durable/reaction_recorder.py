@@ -84,6 +84,7 @@ class ReactionRecorder:
         self._journal = ()
         self.stored = _NO_REACTION
         self.found = Reaction()
+        # This clears the `cached_property`.
         vars(self).pop("_branch_starts", None)
 
     # ------------------------------------------------------------ what the program does
@@ -99,6 +100,8 @@ class ReactionRecorder:
         """
         stored = self.stored.begun.get(entry.position)
         if stored is not None and _is_same(stored, entry):
+            # New code may make a branch another call. That is harmless, unless the journal has this
+            # call in another branch: the two would get each other's outcomes.
             if entry.branch != stored.branch and _start_of(entry) in self._branch_starts:
                 self._swapped = stored
             entry = stored
@@ -109,6 +112,7 @@ class ReactionRecorder:
 
     def cancel(self, position: str) -> None:
         """Note that the program no longer waits for something."""
+        # What began in this same reaction has had no effect, and is not listed at all.
         if self.found.begun.pop(position, None) is None:
             self.found.cancelled.append(position)
 
@@ -119,6 +123,7 @@ class ReactionRecorder:
     def patched(self, name: str) -> bool:
         """Answer `free_patched`."""
         if name not in self._patches:
+            # False only where old code has got past: at a settled event, without the patch.
             is_patched = not self._event.is_settled or name in self._stored_patches
             self._patches[name] = is_patched
             if is_patched:
@@ -177,6 +182,7 @@ class ReactionRecorder:
             stored_entry = stored.begun.get(position)
             if stored_entry is None and is_settled:
                 yield Difference(position, self._instead_of(position), f"begins `{entry.text}`")
+            # `begin` has kept the stored entry itself if the two are the same.
             elif stored_entry is not None and stored_entry is not entry:
                 yield _changed(stored_entry, entry)
         for position, stored_entry in stored.begun.items():
@@ -190,6 +196,7 @@ class ReactionRecorder:
                 yield Difference(position, given, "does not")
         for signal in sorted(stored.set_aside.keys() - found.set_aside.keys()):
             yield Difference("", f"set aside the signal of event {signal}", "does not wait for it")
+        # What follows are additions, which a reaction may have until it is settled.
         if not is_settled:
             return
         for position in sorted(set(found.cancelled) - set(stored.cancelled)):

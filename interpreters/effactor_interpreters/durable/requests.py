@@ -65,6 +65,8 @@ _INSTEAD: Final = (
 _ALL_STEPS: Final = STEPS | RUN_STEPS
 _LISTED_WAITS: Final = 20
 _SEED_LENGTH_IN_KEY: Final = 8  # characters of the seed in the key of a step
+_DRAW_BITS: Final = 128
+_FLOAT_BITS: Final = 53  # the precision of a float
 
 
 class _OpenRequest(NamedTuple):
@@ -219,6 +221,7 @@ class Requests:
     def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
         """Log a change that a replay will not see. The effect has happened, so nothing stops."""
         arguments = _ALL_STEPS[class_of(operation)](operation, self._values).arguments
+        # A shortcut: the comparison below would make a second digest for each step.
         if is_immutable(arguments):
             return
         with suppress(Unencodable):
@@ -276,8 +279,9 @@ class Requests:
         elif kind is operations.Now:
             request.answer(datetime.fromtimestamp(self._run.event.at, UTC))
         elif kind is operations.Random:
-            # A float has 53 bits of precision, and a draw has 128.
-            request.answer((self._draw(branch, positions.RANDOM) >> 75) / 2**53)
+            # With more bits, the quotient could be rounded up to 1.0.
+            highest_bits = self._draw(branch, positions.RANDOM) >> (_DRAW_BITS - _FLOAT_BITS)
+            request.answer(highest_bits / 2**_FLOAT_BITS)
         elif kind is operations.Uuid:
             request.answer(UUID(int=self._draw(branch, positions.UUID), version=4))
         elif kind is operations.Log:
@@ -303,6 +307,7 @@ class Requests:
             request.answer()
 
     def _draw(self, branch: NumberedBranch, mark: str) -> int:
+        # A restart may have given the draws before this position a seed of their own.
         seed = self._recorder.stored.seeds.get(branch.next_position, self.draw_seed)
         return int.from_bytes(derived(seed, branch.take_marked(mark)))
 
@@ -344,6 +349,7 @@ class Requests:
     def _cancel_step(self, position: str) -> None:
         request, entry = self._open.pop(position)
         self._note_cancelled(entry)
+        # A step that the engine has not taken yet has not started, and needs no cancellation.
         if self._new_steps.pop(position, None) is None:
             self._cancelled_steps.append(position)
             self._run.step_cancelled(request.operation)
@@ -356,6 +362,7 @@ class Requests:
         sleep: operations.Sleep = request.operation
         if sleep.is_pause:
             position = branch.take_marked(positions.PAUSE)
+            # New code may have added this pause at a place that the run has passed already.
             if self._recorder.has_skipped(position, branch.next_position):
                 request.answer()
                 return
@@ -449,7 +456,7 @@ class Requests:
 
 def derived(seed: str, purpose: str) -> bytes:
     """Return 16 bytes that depend only on a seed and their *purpose*."""
-    return blake2b(f"{seed}/{purpose}".encode(), digest_size=16).digest()
+    return blake2b(f"{seed}/{purpose}".encode(), digest_size=_DRAW_BITS // 8).digest()
 
 
 def _reads_known_items(wait: Any) -> bool:

@@ -80,6 +80,8 @@ if TYPE_CHECKING:
 TAKE_PERMIT: Final = f"{PERMIT_STEP}take "
 """How the name of a `TakePermit` begins."""
 
+_SEED_BYTES: Final = 16
+
 # ------------------------------------------------------------ the steps
 
 
@@ -190,7 +192,7 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     start = step.operation
     assert isinstance(start, StartRun)
     where = "free_run" if start.is_awaited else "free_start"
-    seed = blake2b(step.key.encode(), digest_size=16).hexdigest()
+    seed = blake2b(step.key.encode(), digest_size=_SEED_BYTES).hexdigest()
     try:
         call = programs.call_of(where, start.call, seed, trace_of_child(step.trace))
     except (TypeError, ValueError) as error:

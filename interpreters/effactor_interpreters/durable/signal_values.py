@@ -69,6 +69,7 @@ class SignalValues:
             reason = str(error)
         else:
             if value is not sent:
+                # The program sees the value as a replay will decode it.
                 body = self._encoded(wait, value)
                 value = self._decoded(body)
             if body != signal.body:

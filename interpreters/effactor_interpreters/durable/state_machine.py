@@ -87,6 +87,7 @@ _SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
 _SLICE_EVENTS: Final = 150
 _SLICE_BYTES: Final = 200_000
+_EVENT_COST: Final = _SLICE_BYTES // _SLICE_EVENTS  # the bytes for which an empty event counts
 
 
 class Ending(NamedTuple):
@@ -213,7 +214,7 @@ class Machine:
                 self.close()
                 raise RunStuck(self.run, DAMAGED)
             self._feed(event)
-            size += len(event.body) + len(event.reaction) + _SLICE_BYTES // _SLICE_EVENTS
+            size += len(event.body) + len(event.reaction) + _EVENT_COST
             if size > _SLICE_BYTES:
                 size = 0
                 yield
@@ -257,6 +258,7 @@ class Machine:
 
     def close(self) -> None:
         """Abandon the program; no finalizer runs."""
+        # The steps are dropped: a closed machine hands out none.
         self._requests.take_steps()
         if self._stepping is not None:
             self.context.run(self._stepping.close)
@@ -351,6 +353,7 @@ class Machine:
         try:
             self._feed(event)
         except RunStuck:
+            # It is stored unsettled, so that its outcome is kept for code that fits.
             self._unstored.append(self.event)
             raise
 
@@ -362,6 +365,7 @@ class Machine:
             raise self._problem
         if not event.is_settled:
             reaction = self._recorder.found.dumps()
+            # Not *event*: the reaction may have added a `detail` to `self.event`.
             settled = self.event._replace(reaction=reaction, is_settled=True)
             self._unstored.append(settled)
             for observer in self._observers:
@@ -489,6 +493,7 @@ class Machine:
     def _take_outcome(self, event: JournalEvent) -> None:
         live_error = self._live_error
         self._live_error = None
+        # Changed code may not wait for this step. The comparison with the journal judges that.
         if not self.is_open(event.key):
             self._recorder.found.was_ignored = True
             return

@@ -287,6 +287,7 @@ def _resolved(read: GlobalRead, module: str, variables: Mapping[str, object]) ->
     path = f"{module}:{read.variable}"
     for name in read.attributes:
         member = _member(target, name)
+        # A whole module is not mentioned, or all its functions would be listed.
         if not issubclass(type(target), ModuleType):
             yield _Mention(target, path, is_only_called=True)
         if member is _ABSENT:

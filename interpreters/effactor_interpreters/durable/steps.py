@@ -76,6 +76,7 @@ def _unwrapped(function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> 
 def _signature_of_function(function: Callable[..., Any], *, is_method: bool) -> inspect.Signature:
     signature = inspect.signature(function)
     parameters = list(signature.parameters.values())
+    # Without `self`, which a bound method has already. `*args` takes it, and stays.
     if is_method and parameters and parameters[0].kind is not inspect.Parameter.VAR_POSITIONAL:
         return signature.replace(parameters=parameters[1:])
     return signature

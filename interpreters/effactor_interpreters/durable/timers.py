@@ -111,6 +111,7 @@ class RunTimers:
         due_timers: list[_Queued] = []
         while (due := self.next_due()) is not None and due <= now:
             due_timers.append(heapq.heappop(self._heap))
+        # A heap shows only its top, so they were taken off, and are now put back.
         for queued in due_timers:
             heapq.heappush(self._heap, queued)
         return [queued.timer for queued in due_timers]
@@ -131,6 +132,8 @@ class RunTimers:
             return None
         if len(siblings) == stored.total:
             return siblings[stored.rank]
+        # The code has added or removed a timeout, so the rank says nothing. Take the innermost one
+        # of the same length, or else the innermost of all.
         equally_long = [timer for timer in siblings if timer.seconds == stored.seconds]
         if equally_long:
             return equally_long[-1]

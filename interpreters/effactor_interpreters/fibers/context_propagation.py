@@ -128,6 +128,7 @@ class Carrier:
             return self.bound(function)
         current = self.tracer.variable.get()
         entries: dict[str, object] = {_CAUSED_BY_TIMER: True}
+        # Within a timer, the current entries are dropped, and with them the parent span.
         if _CAUSED_BY_TIMER not in current:
             entries = current | entries
         context_class = current.__class__  # the immutable dict of OpenTelemetry
@@ -229,6 +230,7 @@ class _ListedValues:
 
         def run_here() -> A:
             if self._carrier.has_other_than(values):
+                # Python cannot unset a variable, so the fiber continues in a copy without it.
                 self._context = self._carrier.without()
                 return self._context.run(run_here)
             with using(values):

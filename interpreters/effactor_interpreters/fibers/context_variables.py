@@ -88,6 +88,7 @@ def _change(present: Carried, wanted: Carried) -> None:
     for variable in present:
         if variable not in wanted:
             with suppress(LookupError):
+                # In an empty context, `get` returns the default.
                 variable.set(Context().run(variable.get))
 
 

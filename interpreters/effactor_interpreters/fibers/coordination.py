@@ -92,6 +92,7 @@ class Contents:
             for line in rules.lines():
                 for waiter in [waiter for waiter in line if waiter.fiber.owner is owner]:
                     del line[waiter]
+            # Those who stood behind them in a line may be served now.
             settle(rules)
 
 

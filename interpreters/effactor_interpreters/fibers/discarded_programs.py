@@ -105,6 +105,7 @@ def _fate_at(instruction: dis.Instruction, read: set[str]) -> _Fate:
 def _fate_in(frame: FrameType) -> _Fate:
     """Say what a function does with the result of the call that it is making."""
     offsets, fates = _fates_in(frame.f_code)
+    # `f_lasti` is in the call, or in its caches, so this finds the instruction after it.
     index = bisect_right(offsets, frame.f_lasti)
     return fates[index] if index < len(fates) else "used"
 
@@ -161,6 +162,7 @@ class DiscardWatcher:
         if frame is None:
             is_discarded = _has_no_other_reference(suspect)
         else:
+            # The variable itself refers to the program, so its references say nothing.
             is_discarded = any(value is suspect.program for value in frame.f_locals.values())
         if is_discarded:
             self.discards.setdefault((suspect.file, suspect.line), suspect)

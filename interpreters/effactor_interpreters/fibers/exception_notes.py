@@ -57,6 +57,7 @@ def note(defect: BaseException, text: str) -> None:
     match = _ACTOR_AND_VERB.match(text)
     if match is not None:
         others = [earlier for earlier in notes if not earlier.startswith(match[0])]
+        # In place, because this list is the exception's own. Room is left for the new note.
         notes[:] = others[-(_MAX_NOTES - 1) :]
     try:
         defect.add_note(text)
@@ -96,6 +97,7 @@ def set_context(error: object, before: BaseException) -> None:
     It goes to the end of the chain of contexts of *error*, if that is an exception.
     """
     visited: set[int] = set()
+    # What is in the chain of *before* must not get it as a context: that would be a cycle.
     link: BaseException | None = before
     while link is not None and id(link) not in visited:
         visited.add(id(link))

@@ -41,6 +41,7 @@ class Forked:
         fiber.on_end = self._ended
 
     def _ended(self, outcome: Exit[Any, Any]) -> None:
+        # A fork that has failed stays in its scope, which reports it unless a program joins it.
         if isinstance(outcome, Succeeded | Interrupted):
             self.scope.members.pop(self, None)
         waiting = self.waiting
@@ -60,6 +61,7 @@ class Forked:
         """Learn that an interrupt came before a program continued with the outcome."""
         self._seen -= 1
         unseen = self.unseen()
+        # The scope reports unseen failures at its end. After that, only the log is left.
         if unseen and self.scope.is_over:
             error = unseen.defect if isinstance(unseen, Died) else unseen.error
             lost(self.fiber, "a fork failed, and the program that joined it was interrupted", error)
@@ -96,6 +98,7 @@ class ForkWait:
     def begin(self) -> Any:
         """Let the fiber wait; the operation's function returns what this returns."""
         self.fiber.wait(self)
+        # `wait` cancels this wait at once if the fiber is interrupted already.
         if self.fiber.pending is self and not self.forked.when_ended(self):
             self()
         return SUSPENDED
@@ -257,6 +260,7 @@ def _start_stream_fork(node: StartFork, fiber: Fiber) -> None:
     forks.fibers[key] = handle
 
     def ended() -> None:
+        # The stream may have dropped this fork meanwhile, or given its key to another.
         if forks.fibers.get(key) is handle:
             forks.ended.append((key, forked.outcome_seen()))
             if forks.wake is not None:

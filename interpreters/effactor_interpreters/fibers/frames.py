@@ -176,7 +176,7 @@ ENTRIES: Entries = {
 def leave(
     fiber: Fiber, kind: int, payload: Any, value: Any, frames: Frame
 ) -> tuple[int, Any, Frame]:
-    """Return the result *v* to a frame that is none of the frequent ones.
+    """Return the result *value* to a frame that is none of the frequent ones.
 
     Returns:
         The kind of the outcome, its value, and the remaining frames. Usually that is `SUCCESS` and
@@ -192,6 +192,7 @@ def leave(
         return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)
     if kind == AFTER:
         fiber.masked -= 1
+        # The result of the finalizer is dropped, and the outcome from before it continues.
         return *_unmasked(fiber, *payload), frames
     if kind == EFFECTS:
         fiber.effects = payload
@@ -262,6 +263,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 try:
                     node = payload.throw(raised)
                 except StopIteration as stop:
+                    # The block has caught the error, and returned. That does not stop an interrupt.
                     if kind != INTERRUPT:
                         fiber.frames = frames
                         return Pure(stop.value)
@@ -303,6 +305,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 kind, error, frames = close(fiber, payload, kind, error, frames)
                 if kind == EVALUATE:
                     fiber.frames = frames
+                    # `close` has returned the program that ends the scope, and has kept the error
+                    # in a frame.
                     return error
             elif frame_kind == EFFECTS:
                 fiber.effects = payload
@@ -325,6 +329,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 elif frame_kind == EXIT:
                     fiber.frames = frames
                     return Pure(Died(error))
+        # No frame has stopped it. The forks and resources of the fiber end before the fiber does.
         scope = fiber.scope
         fiber.scope = None
         kind, error, frames = close(fiber, scope, kind, error, None)
@@ -374,6 +379,7 @@ def _after_finalizer(fiber: Fiber, held: tuple[int, Any], kind: int, error: Any)
         # Code that recovers from the failure would not notice the defect.
         lost(fiber, "a finalizer failed after a defect", error)
         return _unmasked(fiber, kind_before, value_before)
+    # The finalizer's error replaces the earlier one, which becomes its context, as in a `finally`.
     if kind_before not in {SUCCESS, INTERRUPT} and value_before is not error:
         set_context(error, as_exception(kind_before, value_before))
     if kind_before == INTERRUPT or (fiber.interrupted and not fiber.masked):
@@ -390,6 +396,7 @@ def _recover(frame_kind: int, payload: Any, error: object) -> AnyProgram | None:
         return Pure(Failure(error))
     if frame_kind == EXIT:
         return Pure(FailedWith(error))
+    # The user's function is not called here, but by the fiber's loop, which catches what it raises.
     if frame_kind in {LASH, RETRY}:
         return FlatMap(Pure(error), payload)
     if frame_kind == CATCH and is_one_of(error, payload.classes):
@@ -421,6 +428,7 @@ def interrupt(fibers: Sequence[Fiber]) -> None:
 
     Those that have ended, or are interrupted already, are skipped.
     """
+    # A stack in place of recursion: reversed, so that the first fiber is taken first.
     remaining = list(reversed(fibers))
     while remaining:
         fiber = remaining.pop()
@@ -463,7 +471,7 @@ def _close(block: GeneratorType[Any, Any, Any]) -> None:
             return
 
 
-_MAX_CLOSE_ATTEMPTS: Final = 100
+_MAX_CLOSE_ATTEMPTS: Final = 100  # a block may catch `GeneratorExit` in a loop, and never end
 
 
 def innermost_waits(fibers: Sequence[Fiber], limit: int) -> list[Pending]:

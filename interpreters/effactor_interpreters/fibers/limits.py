@@ -68,6 +68,7 @@ class Limits:
 
         def wait_for_turn(used: _UsedLimit) -> AnyProgram:
             is_full = len(used.rests) >= limit.size
+            # After `size` starts, the next must wait until the oldest stops counting.
             seconds = used.rests[0] - clock() if is_full else 0
             wait: AnyProgram = Sleep(seconds) if seconds > 0 else Pure(None)
             return wait.map(lambda _: count_start(used))
@@ -81,8 +82,10 @@ class Limits:
             self._leave(used)
             return Pure(None)
 
+        # In a `map`, so that the limit is entered when the program runs, and not when it is built.
         enter = Pure(limit).map(lambda _: self._enter(limit, clock))
         held: Bracket[Any] = Bracket(enter, use, leave)
+        # A rate counts starts, so its permit is returned before the program runs.
         return held.then(program) if limit.per else held
 
     def _enter(self, limit: Limit, clock: Callable[[], float]) -> _UsedLimit:
@@ -111,5 +114,6 @@ class Limits:
         while self._idle and self._idle[0].forget_at <= now:
             name = heapq.heappop(self._idle).name
             used = self._used.get(name)
+            # The limit may have been used again since it was put on the heap.
             if used is not None and not used.users and used.rests[-1] <= now:
                 del self._used[name]

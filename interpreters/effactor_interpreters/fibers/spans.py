@@ -118,5 +118,6 @@ class CurrentSpan:
             if kind == DEFECT or isinstance(error, AskFailed | Timeout):
                 self._span.set_status(self._api.StatusCode.ERROR, error_text(error))
         self._span.end()
+        # A span may end in another context, whose current span must stay as it is.
         if self._variable.get() is self._inner:
             self._variable.set(self._outer)

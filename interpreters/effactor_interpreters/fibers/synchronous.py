@@ -93,6 +93,7 @@ class VirtualOwner:
                     self.stuck(Deadlock((f"the program waits for {what}",), cycle=False))
             return fiber.outcome
         finally:
+            # After a deadlock or a fatal exception, blocks are still open.
             fiber.abandon()
 
     def run_ready(self) -> None:

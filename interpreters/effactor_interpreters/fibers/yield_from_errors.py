@@ -109,6 +109,7 @@ def _replacement_for(error: BaseException) -> TypeError | None:
     else:
         return None
     entries = _entries_after_engine(error)
+    # A `for` loop or an unpacking raises an error with the same text.
     if entries and all(_is_at_yield_from(entry) for entry in entries):
         return replacement
     return None

@@ -117,6 +117,7 @@ class SqlCheckpoints:
         if not rows:
             raise LostRun(run)
         [[earlier]] = rows
+        # The statement returns a body only if an earlier write has stored one.
         return earlier or row.body
 
     def _insert_as_progress(self, row: CheckpointRow) -> Transaction[str]:

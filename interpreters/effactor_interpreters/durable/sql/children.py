@@ -57,12 +57,14 @@ class ChildStart(NamedTuple):
 
 def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]:
     """Start runs; return the keys of the steps whose runs are their own, new or from before."""
+    # Reversed, so that the first of several starts with one id is the one that is kept.
     first_by_id = {start.new.id: start for start in reversed(starts)}
     calls = {run: start.new.call for run, start in first_by_id.items()}
     started = [first_by_id[run] for run in (yield from commands.create_all(calls, now))]
     rows = [(start.new.id, start.parent, start.step, start.is_awaited) for start in started]
     yield from execute_many(_INSERT_CHILD, rows)
     steps = {start.step for start in started}
+    # Such an id exists. It is still the step's own run if this is a repetition of the step.
     others = [(start.new.id,) for start in starts if start.step not in steps]
     earlier = yield from execute_many("SELECT step FROM effactor_children WHERE child = $1", others)
     return steps | {step for [step] in earlier}

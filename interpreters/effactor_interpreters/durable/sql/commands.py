@@ -153,4 +153,5 @@ def replies_needed_after(before: float) -> Transaction[float]:
     [[oldest]] = yield from execute(_OLDEST_START)
     if oldest is None:
         return before
+    # Just before the start, because a reply may have the very same time.
     return min(before, math.nextafter(oldest, -math.inf))

@@ -241,12 +241,14 @@ class SqlDriver:
         slices = machine.replay()
         try:
             if is_resumed:
+                # Many runs may resume together, so their replays share the turns of the loop.
                 await take_turns(slices, self._host.replaying)
             for _ in slices:
                 await asyncio.sleep(0)
         except BaseException:
             machine.close()
             raise
+        # Neither a resume nor an `Again` counts as a start.
         if self._generation == 0 and not events[0].is_settled:
             self._environment.metrics.run_started(machine.program)
         events.clear()  # a run that stays in memory must not keep its history there
@@ -320,6 +322,7 @@ class SqlDriver:
         steps = machine.take_steps()
         if self._suspect_steps is None:
             self._suspect_steps = [step.position for step in steps]
+        # A suspect is cleared once the process has survived the steps with which it was resumed.
         is_harmless = self._is_suspect and not any(map(machine.is_open, self._suspect_steps))
         changes_row = (
             self._is_row_outdated
@@ -366,6 +369,7 @@ class SqlDriver:
             if self._cancelled:
                 await self._changed.wait()
         elif self._is_leaving:
+            # Steps in flight may still end, so that their outcomes are stored.
             if not self._tasks:
                 raise RunSuspended(self.run)
             await self._changed.wait()
@@ -375,6 +379,7 @@ class SqlDriver:
     async def _wait_for_change(self, machine: Machine) -> None:
         seconds = self._seconds_to_timer(machine)
         if seconds <= 0 and self._unstarted:
+            # A due timer waits for the first turn of these steps. The last of them ends this wait.
             seconds = math.inf
         elif seconds > CLOCK_ERROR and not self._tasks and not self._cancelled:
             seconds_in_memory = self._seconds_in_memory(machine)
@@ -418,6 +423,7 @@ class SqlDriver:
         if not self._unstarted and not machine.has_new_steps:
             return True
         if machine.has_new_steps:
+            # A loop of steps that never wait must not hold the timer for ever.
             self._timer_delays += 1
         return self._timer_delays > _MAX_TIMER_DELAYS
 
@@ -441,6 +447,7 @@ class SqlDriver:
             due += machine.timers.due_by(looked_at + CLOCK_ERROR)
         while machine.outcome is None and len(self._inbox_fed) < _ITEMS_PER_COMMIT:
             item = self._backlog.first(machine.count_unread)
+            # A timer that was due before the item was stored comes first, even if timers are held.
             is_timer_next = bool(due) and (may_fire if item is None else due[0].due < item.at)
             if is_timer_next:
                 self._fire(machine, due.popleft())
@@ -498,6 +505,7 @@ class SqlDriver:
                 await observer.before_step(self.run, step)
             if not self._is_leaving:
                 outcome = await self._host.retrying(self.run, partial(self._attempt, step))
+                # A step that was canceled may still return. Its outcome is not needed.
                 if self._tasks.pop(step.position, None) is not None:
                     machine.complete(step.position, outcome, self._host.now())
                     self._cancel_steps(machine.take_cancelled())
@@ -509,6 +517,7 @@ class SqlDriver:
                 self._stop_with(RunSuspended(self.run))
             raise
         except GeneratorExit:
+            # If this task is the one that runs, the step's own code has raised it.
             task = self._tasks.get(step.position)
             if task is None or task is not asyncio.current_task(task.get_loop()):
                 raise  # Python closes this coroutine
@@ -541,6 +550,7 @@ class SqlDriver:
         for position in positions:
             self._unstarted.discard(position)
             task = self._tasks.pop(position, None)
+            # A step that stops the run calls this too, and then ends by itself.
             if task is not None and task is not asyncio.current_task():
                 task.cancel()
                 self._cancelled[task] = None

@@ -191,6 +191,7 @@ class SqlEngine:
             self._actors.fences.remove(replica)
         replica.lease.end()
         replica.lease.release()
+        # Other processes may now claim its runs, or take the lock of the file.
         self.database.hints.send(DUE)
         self.database.hints.send(ENDED)
 
@@ -430,6 +431,7 @@ class SqlEngine:
         """Return the seconds for which the oldest due run has waited for a replica."""
         due = await self.database.read(ownership.due_runs)
         now = self.now()
+        # Freed runs have no time, so their age counts from when this process first saw some.
         if not due.has_freed:
             self._freed_since = None
         elif self._freed_since is None:

@@ -148,6 +148,7 @@ class EngineSteps:
         line.users += 1
         try:
             async with line.turn:
+                # An earlier holder of the turn may have done this step already, along with its own.
                 while not queued.is_done:
                     await self._commit_first_steps(line)
         finally:
@@ -180,6 +181,7 @@ class EngineSteps:
         rows = yield from execute_many(_CHECK_OWNER, list(runs))
         owners = frozenset(Ownership(*row) for row in rows)
         owned = [queued for queued in steps if queued.ownership in owners]
+        # A line has the steps of one limit, or else the starts and cancellations of one parent.
         if owned and isinstance(owned[0].step.operation, PermitStep):
             committed = yield from self._take_and_return(owned)
         else:

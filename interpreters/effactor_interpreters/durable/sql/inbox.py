@@ -43,6 +43,7 @@ _COUNT_ITEM: Final = """
 _INSERT_ITEM: Final = """
     INSERT INTO effactor_inbox (run, n, at, kind, key, body) VALUES ($1, $2, $3, $4, $5, $6)
 """
+# The link of an item is a row of its own, with the negative number of the item.
 _READ_ITEMS: Final = """
     SELECT item.n, item.at, item.kind, item.key, item.body, coalesce(link.body, '')
     FROM effactor_inbox AS item
@@ -195,6 +196,7 @@ class Backlog:
 
     def first(self, count_unread: Callable[[str], int]) -> InboxItem | None:
         """Return the oldest item for which the program has room, or None."""
+        # Held signals are older than all new items. `min` compares their numbers.
         held = [items[0] for name, items in self._held.items() if count_unread(name) < UNREAD_LIMIT]
         if held:
             return min(held)

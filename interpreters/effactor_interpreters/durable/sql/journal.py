@@ -39,6 +39,7 @@ _PAGE_BYTES: Final = 1 << 20
 _LISTED_UNREAD: Final = 20
 
 _COLUMNS: Final = "run, n, at, kind, key, what, body, detail, reaction, is_settled, waits"
+# Only the same event can settle a row. Otherwise no row is returned, and the owner loses the run.
 _UNLESS_SETTLED: Final = """
     ON CONFLICT (run, n) DO UPDATE
     SET detail = excluded.detail, reaction = excluded.reaction, is_settled = excluded.is_settled,
@@ -147,6 +148,7 @@ def read_page(run: str, after: int = -1, limit: int = _FIRST_PAGE_EVENTS) -> Tra
     rows = yield from execute(_READ_PAGE, run, after, limit)
     if not rows:
         raise UnknownRun(run)
+    # If the run has no such events, the left join gives one row with only the generation.
     events = [JournalEvent(*row[1:]) for row in rows if row[1] is not None]
     return Page(events, generation=rows[0][0], is_last=len(events) < limit)
 
@@ -169,7 +171,8 @@ async def read_events(database: Database, run: str, first: Page | None = None) -
 async def _page_after(database: Database, run: str, page: Page) -> Page:
     """Read the next page. It has fewer events if those of this *page* are large."""
     size = sum(len(event.body or "") for event in page.events)
-    limit = max(1, min(_PAGE_EVENTS, _PAGE_BYTES * len(page.events) // max(size, 1)))
+    fitting = _PAGE_BYTES * len(page.events) // max(size, 1)  # events of the same average size
+    limit = max(1, min(_PAGE_EVENTS, fitting))
     return await database.read(lambda: read_page(run, page.events[-1].number, limit))
 
 
@@ -328,6 +331,7 @@ def _store(update: RunUpdate) -> Transaction[None]:
 
 def _delete_items(run: str, numbers: list[int]) -> Transaction[None]:
     if numbers:
+        # The link of an item has its negative number.
         with_links = [*numbers, *(-number for number in numbers)]
         sql = "DELETE FROM effactor_inbox WHERE run = $1 AND n {IN $2}"
         yield from execute(sql, run, with_links)

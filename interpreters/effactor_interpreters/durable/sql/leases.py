@@ -32,6 +32,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
 
 _RENEWALS_PER_LEASE: Final = 10
+_RENEWAL_TIMEOUTS_PER_LEASE: Final = 3
+_IDLE_TIMEOUTS_PER_LEASE: Final = 2
 
 
 class Lease(Protocol):
@@ -69,7 +71,7 @@ def leases_of(database: Database, seconds: float, world: World) -> Callable[[str
         return partial(FileLease, database)
     if isinstance(database, PostgresDatabase):
         # A replica that is paused inside of a transaction must lose its locks before its lease.
-        database.idle_timeout = min(database.idle_timeout, seconds / 2)
+        database.idle_timeout = min(database.idle_timeout, seconds / _IDLE_TIMEOUTS_PER_LEASE)
     return lambda name: ServerLease(database, name, seconds, world)
 
 
@@ -219,7 +221,7 @@ class ServerLease:
             await wait_for_event(asyncio.Event(), pause, self._world, "renewal of a lease")
             # One connection that has gone silent must not cost the whole lease.
             with suppress(StoreFailed, TimeoutError):
-                await asyncio.wait_for(self._renew(), self._seconds / 3)
+                await asyncio.wait_for(self._renew(), self._seconds / _RENEWAL_TIMEOUTS_PER_LEASE)
 
     async def _renew(self) -> None:
         extend = self._begin_extension()
@@ -229,6 +231,7 @@ class ServerLease:
             is_repeatable=True,
             is_urgent=True,
         )
+        # An answer that comes after the end of the lease must not revive it.
         if renewal.is_renewed and self.is_valid():
             extend()
         else:

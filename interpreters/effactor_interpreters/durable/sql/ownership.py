@@ -50,6 +50,7 @@ _FREE_ORPHANS: Final = f"""
     UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = 0, crashes = crashes + 1
     WHERE id IN (SELECT id FROM effactor_runs WHERE {_IS_ORPHAN} {{SKIP_LOCKED}})
 """  # noqa: S608 - of constants
+# A `wake` of 0 is before all times, so freed runs are claimed first.
 _HAND_OVER: Final = """
     UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = 0,
         crashes = CASE WHEN state = 'running' THEN 0 ELSE crashes END,
@@ -79,6 +80,7 @@ _CLAIM: Final = f"""
     RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
         progress, state <> 'running' OR refused_by <> '' OR reason <> ''
 """  # noqa: S608 - of constants
+# The row without an id has the next `wake`; each other row has the count of an inbox.
 _NEWS: Final = f"""
     SELECT NULL, (
         SELECT wake FROM effactor_runs WHERE {_IS_FOR_ME} AND wake IS NOT NULL ORDER BY wake LIMIT 1
@@ -182,6 +184,7 @@ def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
     )
     yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
+    # The new replica may have code that fits.
     yield from execute("UPDATE effactor_runs SET wake = 0 WHERE state = 'stuck' AND owner IS NULL")
 
 
@@ -306,6 +309,7 @@ def refuse(
     sql = "SELECT state, refused_by, inbox_count FROM effactor_runs WHERE id = $1"
     [[state, refused_by, inbox_count]] = yield from execute(sql, ownership.run)
     living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
+    # Replicas that are gone drop out of the list.
     refusers = living & {ownership.owner, *refused_by.split()}
     is_stuck = refusers == living
     if is_stuck:
@@ -317,6 +321,7 @@ def refuse(
     if inbox_count > inbox_read:
         # An item asks for another attempt, and this one has come too late for the present one.
         refusers.clear()
+    # A stuck run sleeps until a replica joins or an item comes. Any other is due at once.
     wake = None if is_stuck and refusers else 0.0
     yield from execute(
         _REFUSE,

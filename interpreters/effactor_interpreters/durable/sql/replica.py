@@ -225,6 +225,7 @@ class Replica:
             self._drive(claim)
         if not claims:
             return _CONTENDED_PAUSE
+        # More runs may be due than one claim takes.
         self._poller.poll_now()
         return math.inf
 
@@ -243,6 +244,7 @@ class Replica:
         try:
             return await self.database.write(claim, is_one_statement=True)
         except CommitUnknown:
+            # It may own runs of which it does not know. The end of the lease frees them.
             self.lease.end()
             raise
 
@@ -263,6 +265,7 @@ class Replica:
                 lambda: commands.create_or_wake(run, call, self.now(), name)
             )
         except CommitUnknown:
+            # As for a claim. The caller then creates the run without an owner.
             self.lease.end()
             return None
         finally:
@@ -372,6 +375,7 @@ class Replica:
         # Without an answer, another replica has the run, or has ended it.
         if stored_wake is None or stored_wake < self._next_wake:
             self._poller.poll_now()
+        # If *wake* was not stored, the run was lost. Its callers here look whether it has ended.
         if stored_wake is None and wake is not None:
             self.database.hints.receive(ENDED)
 

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
 
 _PAUSE_PER_RUN: Final = 1e-4  # seconds after a poll, so that many callers do not poll all the time
+_LONGEST_PAUSE: Final = 1.0  # seconds
 
 
 @final
@@ -52,6 +53,7 @@ class Results:
         self._waiters.setdefault(run, []).append(waiter)
         try:
             if not self._is_in_memory(run):
+                # The run may have ended since the caller looked, and before this waiter was there.
                 await self._look_up([run])
             if not waiter.done():
                 self.watch(run)
@@ -95,7 +97,7 @@ class Results:
                 if runs:
                     await self._look_up(runs)
                 if self._database.poll_interval < math.inf:
-                    await asyncio.sleep(min(len(runs) * _PAUSE_PER_RUN, 1.0))
+                    await asyncio.sleep(min(len(runs) * _PAUSE_PER_RUN, _LONGEST_PAUSE))
                 await poller.wait()
 
     async def _look_up(self, runs: list[str]) -> None:

@@ -144,6 +144,7 @@ def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStat
         call,
         state,
         datetime.fromtimestamp(started, UTC),
+        # A damaged journal may have no last event, or none with a time.
         datetime.fromtimestamp(changed if type(changed) is float else started, UTC),
         waits=tuple(entry.describe() for entry in entries if entry.kind != UNREAD),
         reason=reason if state != "running" else "",

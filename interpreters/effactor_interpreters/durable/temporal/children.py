@@ -15,7 +15,7 @@ Invariants:
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from temporalio import exceptions
 
@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall
 
 StartAnswer = Literal["started", "exists", "refused"]
+
+COMMAND_BYTES: Final = 1_800
+"""About how much Temporal's own fields add to the start of an activity or a child."""
 
 
 class ChildOrder(NamedTuple):
@@ -48,7 +51,7 @@ class ChildOrder(NamedTuple):
     @property
     def size(self) -> int:
         """Its estimated bytes, including the fields that Temporal adds to a child."""
-        return len(self.call.body.encode()) + len(self.call.text.encode()) + 1_800
+        return len(self.call.body.encode()) + len(self.call.text.encode()) + COMMAND_BYTES
 
     def outcome(self, answer: StartAnswer) -> str:
         """Return the encoded outcome of the step."""

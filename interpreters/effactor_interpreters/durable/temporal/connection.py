@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
     from temporalio.client import WorkflowExecutionDescription, WorkflowHandle
 
-CONNECT_TIMEOUT: Final = 5.0
-REQUEST_TIMEOUT: Final = 30.0
+CONNECT_TIMEOUT: Final = 5.0  # seconds
+REQUEST_TIMEOUT: Final = 30.0  # seconds
 _URL: Final = re.compile(r"temporal://([\w.:\[\]-]+)/([\w.-]+)/([\w.-]+)")
 
 
@@ -40,6 +40,7 @@ class TemporalConnection:
         if not isinstance(where, str):
             check_type("Durable", "queue", queue, str, "the name of a task queue for this client")
             self._client = where
+            # What precedes an `@` may be a password, and the address is shown in errors.
             host = where.service_client.config.target_host.rpartition("@")[2]
             namespace = where.namespace
         else:

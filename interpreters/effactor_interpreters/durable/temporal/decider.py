@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
     from effactor_interpreters.storage.database import Database
 
-_MAX_LOSSES: Final = 5
+_MAX_LOSSES: Final = 5  # workers that are lost during one step, before its run is stuck
 # Bytes of the steps in flight. Temporal takes 2,000 activities, and 4 MiB of commands at once.
 _MAX_BYTES_IN_FLIGHT: Final = 1_800_000
 _MAX_CHILDREN: Final = 2_000  # unfinished child workflows that Temporal allows one workflow
@@ -168,6 +168,7 @@ class Decider:
                 machine.cancel(now)
             elif isinstance(news, StepNews) and _is_outcome(state, news):
                 self._complete(machine, news, now)
+            # News that the machine has ignored has made no event.
             if machine.next_number > number:
                 self._sources[number] = news_id
         self._update_steps(machine)
@@ -233,6 +234,7 @@ class Decider:
         if due is None or due > now:
             return False
         ended = [news for news in state.inbox.values() if isinstance(news, StepNews)]
+        # Timers come first after a step that has waited, as under `run_free`, or after a downtime.
         had_turn = any(news.has_waited or news.at < now - _DOWNTIME for news in ended)
         waits_for_new_steps = not had_turn and _timer_delays(state) < _MAX_TIMER_DELAYS
 
@@ -246,6 +248,7 @@ class Decider:
             return True
         if not running:
             return False
+        # Only the server knows whether these steps have begun, and whether they block.
         reader = await WorkflowReader.of(self._worker.connection, self._run)
         pending = await reader.pending_steps()
         for position in running:
@@ -284,6 +287,7 @@ class Decider:
         delays = 0
         if is_held and alarm is not None and alarm <= now:
             overdue = now - alarm
+            # The looks become rarer the longer a step blocks.
             hold = min(max(overdue / 2, _SHORTEST_HOLD), _LONGEST_HOLD)
             alarm = now + hold
             delays = _timer_delays(state)
@@ -326,6 +330,7 @@ class Decider:
             for position, step in state.in_flight.items()
             if position not in state.inbox
         }
+        # A finalizer must not overtake the canceled step that it undoes.
         if any(
             step.is_cancelled or position not in self._steps for position, step in running.items()
         ):
@@ -361,6 +366,7 @@ class Decider:
         self, step: DurableStep, state: WorkflowState, orders: _Orders
     ) -> ChildOrder | None:
         """Make the order for a `StartRun`; None if that has to wait for another child."""
+        # An awaited child will end and make room, but an independent one may never end.
         if len(state.children) >= _MAX_CHILDREN and not any(state.children.values()):
             raise RunStuck(
                 self._run,
@@ -374,6 +380,7 @@ class Decider:
             new = run_to_start(step, self._worker.environment.programs)
         except StepStuck as stuck:
             raise RunStuck(self._run, str(stuck)) from None
+        # Temporal's events name only the id, so two starts with one id could not be told apart.
         if new.id in state.starting or new.id in orders.children:
             return None
         assert isinstance(step.operation, StartRun)
@@ -402,6 +409,7 @@ class Decider:
         reaction.begun = {
             position: entry._replace(arguments=None) for position, entry in reaction.begun.items()
         }
+        # The history has the body already, in the news or in the journal.
         body = "" if source else event.body
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
@@ -425,6 +433,7 @@ def _is_retried(state: WorkflowState) -> bool:
 
 
 def _losses(state: WorkflowState, news: StepNews) -> int:
+    # A step that has stored a checkpoint is getting ahead, so its count begins anew.
     losses = 0 if news.has_progress else state.in_flight[news.position].losses
     if news.fate == "lost":
         losses += 1
@@ -444,6 +453,7 @@ def _blocks(step: PendingStep, due: float) -> bool:
     if step.heartbeat.phase == "first turn":
         return True
     blocked_for = step.heartbeat.blocked_for
+    # The difference is the time at which the loop last answered.
     return blocked_for > 0 and step.heartbeat_at - blocked_for < due
 
 

@@ -54,6 +54,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     StartNews,
     digest_of_key,
 )
+from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
@@ -179,6 +180,7 @@ class TemporalEngine:
     async def _review_runs(self, state: WorkerState) -> None:
         """Find the waiting runs that this code makes stuck, or whose timers it changes."""
         reviewed: set[str] = set()
+        # The second look finds the runs that had started, but were not listed yet.
         for pause in 0, _LISTING_DELAY:
             await asyncio.sleep(pause)
             try:
@@ -220,6 +222,7 @@ class TemporalEngine:
             return StartedRun(call.text, call.digest)
         description = await self._connection.describe(run)
         if description.task_queue != self._connection.queue:
+            # No call has an empty digest, so `Durable` refuses the id.
             return StartedRun(f"a run of the task queue {quoted(description.task_queue)}", "")
         text = await description.memo_value(memo.CALL, "a workflow that Durable has not started")
         digest = await description.memo_value(memo.DIGEST, None)
@@ -258,6 +261,7 @@ class TemporalEngine:
         failed = await reader.workflow_state()
         events = reader.failed_journal(failed)
         seed = self._environment.system.world.identity()
+        # The events have the server's times, and this clock may be behind.
         now = max(time.time(), events[-1].at)
         steps: list[str] = []
         if store is not None:
@@ -447,7 +451,7 @@ class TemporalEngine:
             async with self._connection.client() as client:
                 description = await client.workflow_service.describe_task_queue(request)
             if description.HasField("stats"):
-                ages.append(description.stats.approximate_backlog_age.ToNanoseconds() / 1e9)
+                ages.append(description.stats.approximate_backlog_age.ToNanoseconds() / SECOND)
         return max(ages, default=None)
 
     async def limit_waits(self) -> LimitWaits:
@@ -534,6 +538,7 @@ async def _checked_state(reader: WorkflowReader) -> WorkflowState:
     except StoreFailed:
         raise
     except Exception as error:  # a codec may raise anything
+        # `LookupError` itself says that the run is gone. A `KeyError` is a sign of damage.
         if type(error) is LookupError:
             raise
         reason = f"it causes {error_text(error)}; {DAMAGED}"

@@ -32,6 +32,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     WorkflowDecision,
     WorkflowState,
 )
+from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
 STUCK: Final = "RunStuck"  # the type of the failure of a worker whose code does not fit
 _LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
 _EVENTS_AT_ONCE: Final = 200  # between two turns of the event loop
-_LATEST_EVENTS: Final = 30
+_LATEST_EVENTS: Final = 30  # of one page, when a history is read from its end
 _TOLERATED_TASK_FAILURES: Final = 3  # a workflow task may fail only because its worker is slow
 _TOLERATED_REFUSALS: Final = 6  # while old and new workers share the queue, some refuse a run
 
@@ -181,9 +182,11 @@ class WorkflowReader:
                 | EventType.EVENT_TYPE_ACTIVITY_TASK_FAILED
                 | EventType.EVENT_TYPE_ACTIVITY_TASK_CANCELED
             ):
+                # The three kinds have their attributes in different fields.
                 ended = getattr(event, str(event.WhichOneof("attributes")))
                 activity = scheduled.pop(ended.scheduled_event_id)
                 if activity.name == STEP:
+                    # For the other two kinds, protobuf returns an empty message: no heartbeat.
                     timeout = event.activity_task_timed_out_event_attributes.failure
                     details = timeout.timeout_failure_info.last_heartbeat_details.payloads
                     heartbeat = await self._decoded(details, activity, are_raw=False)
@@ -266,6 +269,7 @@ class WorkflowReader:
         decision = None
         async for event in self._events_backwards():
             if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
+                # An empty state applies the rules for which signals count.
                 alone = WorkflowState()
                 await self._add(event, alone, {})
                 names += [signal.name for signal in alone.user_signals()]
@@ -276,6 +280,7 @@ class WorkflowReader:
                 decision = await self._decision_in_marker(event)
             elif event.event_type == EventType.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
                 completed = event.activity_task_completed_event_attributes
+                # Only the event that scheduled it names the activity, and that is read later.
                 remote_results[completed.scheduled_event_id] = event
             elif event.event_id in remote_results:
                 result = remote_results[event.event_id].activity_task_completed_event_attributes
@@ -362,9 +367,9 @@ class WorkflowReader:
             steps[pending.activity_id] = PendingStep(
                 pending.state != PendingActivityState.PENDING_ACTIVITY_STATE_SCHEDULED,
                 pending.attempt,
-                pending.scheduled_time.ToNanoseconds() / 1e9,
+                pending.scheduled_time.ToNanoseconds() / SECOND,
                 Heartbeat(*details) if details else None,
-                pending.last_heartbeat_time.ToNanoseconds() / 1e9,
+                pending.last_heartbeat_time.ToNanoseconds() / SECOND,
             )
         return steps
 

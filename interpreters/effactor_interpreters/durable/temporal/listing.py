@@ -76,6 +76,7 @@ def _conditions(selection: RunFilter) -> list[str]:
     conditions = [_IN_STATE[selection.state]]
     if selection.program and _PLAIN.fullmatch(selection.program):
         conditions.append(f"WorkflowType = '{selection.program}'")
+    # The beginning of the prefix, up to the first character that would need an escape.
     plain_prefix = _PLAIN.findall(selection.prefix)[0]
     if plain_prefix:
         conditions.append(f"WorkflowId STARTS_WITH '{plain_prefix}'")

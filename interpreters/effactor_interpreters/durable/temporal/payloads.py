@@ -59,7 +59,8 @@ def packed(data: object) -> RawValue:
     text = to_json(data)
     if len(text) < _COMPRESSED_FROM:
         return payload_of(text)
-    return RawValue(Payload(metadata={"encoding": _ZLIB}, data=zlib.compress(text.encode(), 1)))
+    compressed = zlib.compress(text.encode(), zlib.Z_BEST_SPEED)
+    return RawValue(Payload(metadata={"encoding": _ZLIB}, data=compressed))
 
 
 def unpacked(value: RawValue) -> Any:

@@ -30,13 +30,14 @@ if TYPE_CHECKING:
 
 _MARK: Final = " with the store "
 _INTERVAL: Final = 2.0  # seconds between two looks
-_LOOKS: Final = 90
+_LOOKS: Final = 90  # three minutes, in which an idle worker polls at least twice
+_MARK_BYTES: Final = 8
 
 
 async def mark_of(database: Database) -> str:
     """Return how the name of a worker with this store ends."""
     identity = await database.identity()
-    return _MARK + blake2b(identity.encode(), digest_size=8).hexdigest()
+    return _MARK + blake2b(identity.encode(), digest_size=_MARK_BYTES).hexdigest()
 
 
 async def worker_with_another_store(connection: TemporalConnection, mark: str) -> str | None:

@@ -49,7 +49,8 @@ if TYPE_CHECKING:
 
 FIRST_HEARTBEAT: Final = 0.1  # seconds; a due timer waits for it
 HEARTBEAT_INTERVAL: Final = 0.5  # seconds; a step learns by its heartbeats that it is cancelled
-_SUSPECT_LOSSES: Final = 2
+_RETRY_DELAY: Final = timedelta(seconds=1)  # of an activity that a worker has handed back
+_SUSPECT_LOSSES: Final = 2  # after so many, a step begins alone
 _SUSPECT_TURN: Final = 2.0  # seconds for which such a step is the only one
 
 
@@ -67,7 +68,7 @@ def not_now(why: str) -> ApplicationError:
     return ApplicationError(
         why,
         type="NotNow",
-        next_retry_delay=timedelta(seconds=1),
+        next_retry_delay=_RETRY_DELAY,
         category=ApplicationErrorCategory.BENIGN,
     )
 
@@ -142,6 +143,7 @@ class StepActivity:
             await asyncio.sleep(2 * FIRST_HEARTBEAT)  # until that is sent
             handover = self._begin(work)
         except BaseException:
+            # A task that cannot be canceled any more has the lock.
             if not turn.cancel():
                 self._suspects_turn.release()
             raise
@@ -161,6 +163,7 @@ class StepActivity:
                 if not handover.result.done():
                     blocked_for = await self._loop.blocked_for()
             except asyncio.CancelledError:
+                # Not raised: the activity must not end before its step has.
                 handover.cancel()
             if handover.result.cancelled():
                 return _Performed("interrupted")

@@ -45,6 +45,7 @@ class SystemLoop:
 
     async def blocked_for(self) -> float:
         """Return 0 if the loop answers soon; otherwise the seconds since it has last answered."""
+        # One question at a time, so that a blocked loop does not collect them.
         if self._answer is None or self._answer.done():
             answer: Future[None] = Future()
             self._answer = asyncio.wrap_future(answer)
@@ -121,4 +122,5 @@ class Handover(Generic[A]):
 
     def _task_ended(self, task: asyncio.Task[None]) -> None:
         del self._loop.tasks[task]
+        # This has an effect only if the task was canceled, and so has set no result.
         self._ended.cancel()

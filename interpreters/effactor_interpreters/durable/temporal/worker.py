@@ -62,6 +62,9 @@ _PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
 _QUIET: Final = 0.15  # seconds without a decision, after which a leaving worker stops to poll
 _QUIET_ATTEMPTS: Final = 6
 _CACHED_FOR_EACH_TASK: Final = 10  # workflows; as in the defaults of Temporal
+_MAX_ACTIVITIES: Final = 1000  # that one worker has at a time
+_STICKY_TIMEOUT: Final = timedelta(seconds=2)  # then others get the tasks of a lost worker
+_CLOSED_LOOP_INTERVAL: Final = 1.0  # seconds between two looks whether the system's loop is closed
 _MAX_MISFITS: Final = 100_000  # stuck runs
 _MAX_COUNTED_MISFITS: Final = 100  # each costs a request
 
@@ -115,6 +118,7 @@ class TemporalWorker:
         self, client: Client, name: str, state: WorkerState, awaited: Counter[str]
     ) -> None:
         self.has_codec: Final = client.data_converter.payload_codec is not None
+        # Temporal creates the workflows itself, so only their class can lead them to this worker.
         attributes = {"host": self, "__module__": RunWorkflow.__module__}
         subclass = type(RunWorkflow.__name__, (RunWorkflow,), attributes)
         self.workflow: Final[type] = workflow.defn(dynamic=True, sandboxed=False)(subclass)
@@ -165,6 +169,7 @@ class TemporalWorker:
         misfit = self._misfits.get(workflow.run_id)
         if misfit is None or misfit.history_length != workflow.history_length:
             return None
+        # A copy, because each raise adds to the traceback of an exception.
         return copy(misfit.error)
 
     async def count_stuck(self) -> int:
@@ -231,9 +236,9 @@ class TemporalWorker:
             workflows=[self.workflow],
             activities=[step, decide, copy_journal],
             plugins=[_FewTasksForASmallCache("effactor")],
-            max_concurrent_activities=1000,
+            max_concurrent_activities=_MAX_ACTIVITIES,
             max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
-            sticky_queue_schedule_to_start_timeout=timedelta(seconds=2),  # if this worker is lost
+            sticky_queue_schedule_to_start_timeout=_STICKY_TIMEOUT,
             graceful_shutdown_timeout=timedelta(days=1),  # the engine cancels the steps
             # The workflow then runs in this thread, which is cheaper, and has no limit of 2 s,
             # which a step that holds the interpreter's lock would make it exceed.
@@ -244,7 +249,11 @@ class TemporalWorker:
         leaving = asyncio.wrap_future(self._leaving)
         # A loop that is closed without leaving `Durable` must not leave a worker behind.
         while not (running.done() or leaving.done() or self._step_loop.is_closed):
-            await asyncio.wait([running, leaving], timeout=1, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(
+                [running, leaving],
+                timeout=_CLOSED_LOOP_INTERVAL,
+                return_when=asyncio.FIRST_COMPLETED,
+            )
         if not running.done():
             await self._wait_until_quiet()
             await worker.shutdown()

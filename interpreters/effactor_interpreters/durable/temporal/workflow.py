@@ -183,6 +183,7 @@ class RunWorkflow:
         decision = None
         if not local.cancelled() and local.exception() is None:
             decision = WorkflowDecision.of_result(local.result())
+        # If this worker cannot decide, as when its code does not fit, all workers are asked.
         while decision is None:
             decision = WorkflowDecision.of_result(await self._from_any_worker(DECIDE, packed(None)))
         # Another worker has read the history, and this task may not have handed over all of it yet.
@@ -340,6 +341,7 @@ class RunWorkflow:
         if not is_cancelled and size < LARGEST_PAYLOAD:
             info = workflow.info()
             next_memo: dict[str, object] = {memo.STARTED: info.workflow_start_time.isoformat()}
+            # An earlier `STARTED` wins, so the run keeps the time of its first workflow.
             next_memo |= {key: RawValue(payload) for key, payload in info.raw_memo.items()}
             workflow.continue_as_new(args=inputs, workflow=start.name, memo=next_memo)
 

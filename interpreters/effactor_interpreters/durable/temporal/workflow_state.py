@@ -25,7 +25,7 @@ from effactor_interpreters.durable.events import PERMIT_SIGNAL, JournalEvent, to
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.run_steps import exit_signal
 from effactor_interpreters.durable.state_machine import Ending
-from effactor_interpreters.durable.temporal.children import ChildOrder
+from effactor_interpreters.durable.temporal.children import COMMAND_BYTES, ChildOrder
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
 
 if TYPE_CHECKING:
@@ -48,6 +48,7 @@ IN_JOURNAL: Final = "journal"  # the source of an event that the journal has alr
 
 LISTED_UNREAD: Final = 20  # names of signals in a status
 _CARRIED_KEYS: Final = 10_000  # as many as one workflow takes signals
+_KEY_DIGEST_BYTES: Final = 10
 _LONGEST_LINK: Final = 1000  # characters; any client can write one, and each step repeats it
 
 StepFate = Literal["outcome", "interrupted", "lost", "refused", "unstorable"]
@@ -78,7 +79,7 @@ class SignalNews(NamedTuple):
 
 def digest_of_key(key: str) -> str:
     """Return the short form in which the key of a signal is kept."""
-    return blake2b(key.encode(errors="surrogatepass"), digest_size=10).hexdigest()
+    return blake2b(key.encode(errors="surrogatepass"), digest_size=_KEY_DIGEST_BYTES).hexdigest()
 
 
 class CancelNews(NamedTuple):
@@ -121,6 +122,7 @@ class StepNews(NamedTuple):
     @classmethod
     def of_timeout(cls, position: str, heartbeats: Sequence[object]) -> Self:
         """Read the end of a silent activity. One that was still queued is not to blame."""
+        # These are the fields of a `Heartbeat`. There are none if the worker has sent none.
         was_queued = list(heartbeats[:1]) == ["queued"]
         has_progress = list(heartbeats[2:]) == [True]
         return cls(position, "interrupted" if was_queued else "lost", has_progress=has_progress)
@@ -170,7 +172,7 @@ class StepOrder(NamedTuple):
     @property
     def size(self) -> int:
         """Its estimated bytes, including the fields that Temporal adds to an activity."""
-        return len(self.operation.encode()) + 1_800
+        return len(self.operation.encode()) + COMMAND_BYTES
 
 
 class WorkflowDecision(NamedTuple):
@@ -393,6 +395,7 @@ class WorkflowState:
             self.in_flight[position] = self.in_flight[position]._replace(is_cancelled=True)
         for order in decision.started:
             step = StepInFlight(decision.at, order.size, order.losses)
+            # Only a `TakePermit` has its own key as its ticket.
             if order.ticket == order.key:
                 self.tickets.add(order.ticket)
             else:
@@ -417,6 +420,7 @@ class WorkflowState:
                 inbox[news_id] = SignalNews(event.key, event.body, link=event.detail)
             else:
                 inbox[news_id] = CancelNews()
+        # In this order, so that the start and the unread events come before newer news.
         self.inbox = inbox | self.inbox
         self.journal = []
 

@@ -95,6 +95,7 @@ class TimeSlice:
             # Weakly: a task that has ended must not keep its result alive.
             self._asker = ref(task)  # pyright: ignore[reportUnknownArgumentType]
             now = self.clock()
+            # Another task asks. The time since the last ask does not count, so the deadline moves.
             self._deadline += now - self.now
             self.now = now
         return self.now < self._deadline or self._begin_next()

@@ -266,10 +266,12 @@ class TurnTaker(Generic[S]):
         try:
             waited = self.variables.run(as_task, self, system.loop, driver.send, request)
         except BaseException as error:
+            # The exception has ended the driver's generator, so the pool gets another.
             pool.append(system.new_driver())
             self._die(error)
             raise
         time_slice = system.time_slice
+        # The next ask compares this time with the end of the slice, and reads no clock.
         time_slice.now = time_slice.clock()
         if waited is DONE:
             answer = driver.answer
@@ -279,6 +281,7 @@ class TurnTaker(Generic[S]):
             pool.append(driver)
             self.end_turn()
             return answer
+        # The driver stays with its handler, but is off the stack, so its depth is free again.
         pool.append(system.new_driver())
         if self.killed is not None:  # before it had a driver that could be canceled
             driver.must_cancel = True
@@ -337,9 +340,11 @@ class TurnTaker(Generic[S]):
         driver.since = system.clock()
         if isinstance(waited, Pause):
             waited.cell = self
+            # A pause that has ended before it knew its cell has resumed nobody.
             if waited.finished:
                 self.resume()
         elif getattr(waited, "_asyncio_future_blocking", None):
+            # `Future.__await__` sets this flag, and a task clears it when it takes the future.
             waited._asyncio_future_blocking = False  # noqa: SLF001
             waited.add_done_callback(self._wake_up, context=self.variables)
         else:
@@ -347,6 +352,7 @@ class TurnTaker(Generic[S]):
             system.loop.call_soon(self._step, error, context=self.variables)
             return
         driver.waiting = waited
+        # A cancellation that came while the handler ran applies to this wait.
         if driver.must_cancel and waited.cancel():
             driver.must_cancel = False
 
@@ -377,6 +383,7 @@ class TurnTaker(Generic[S]):
         system = self.system
         if driver is None or self.state == STOPPED:
             return  # it was cut off meanwhile
+        # The wait was over when the cancellation came, so it could not be canceled itself.
         if driver.must_cancel and not isinstance(error, CancelledError):
             error = CancelledError()
         driver.must_cancel = False
@@ -426,6 +433,7 @@ class TurnTaker(Generic[S]):
         """Count the cancellations of the handler, which may end by itself from now on."""
         if self.driver is None:
             return 0
+        # `asyncio.timeout` calls this when it is entered, which is how a cell learns of one.
         self.driver.guarded = True
         return self.driver.cancellations
 

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 RUN: Final = "sweep"
 """The id of the run in a sweep of one program."""
 FILE: Final = "sim.db"
+"""The database of the runs. It is in memory, and survives the crashes of a trial."""
 
 
 def of_run(run: str) -> str:
@@ -63,8 +64,11 @@ class Release(NamedTuple):
             )
         program = self.program
         call: Any = program
-        if type(program) is Block and call.function.function.__name__ in new:
-            program = new[call.function.function.__name__](*call.args, **call.kwargs)
+        # The next process may have to start the run, and its `Durable` has only the new function.
+        if type(program) is Block:
+            name = call.function.function.__name__  # of the generator function under `@program`
+            if name in new:
+                program = new[name](*call.args, **call.kwargs)
         return Release(program, list((old | new).values()), list(new))
 
 
@@ -123,23 +127,22 @@ class Subject:
 
     def former_programs(self, release: Release) -> list[Any]:
         """Return the bodies that the release has replaced, and that other code may still call."""
-        return [
-            getattr(function, "__effactor_program__", None)
-            for function in self.release.functions
-            if release is self.upgrade
-        ]
+        if release is not self.upgrade:
+            return []
+        return [getattr(each, "__effactor_program__", None) for each in self.release.functions]
 
     async def reset(self, system: ActorSystem) -> None:
         """Call `setup`."""
-        await _call(self.setup, system, system)
+        await _call(self.setup, first=system, system=system)
 
     async def start(self, system: ActorSystem) -> None:
         """Call `on_start`."""
-        await _call(self.on_start, system, system)
+        await _call(self.on_start, first=system, system=system)
 
     async def verify(self, outcome: object, system: ActorSystem) -> None:
         """Call `check` with an exit, or with those of all runs, and raise if it fails."""
-        answer = await _call(self.check, outcome, system)
+        answer = await _call(self.check, first=outcome, system=system)
+        # A check that only asserts returns None.
         if answer is not None and not answer:
             runs = "the runs" if type(outcome) is dict else "the run"
             raise AssertionError(f"check returned {answer!r}; {runs} ended with {outcome!r}")
@@ -151,8 +154,10 @@ async def _call(function: Callable[..., Any] | None, first: object, system: Acto
         return None
     args: list[object] = []
     kwargs: dict[str, object] = {}
+    # Each required positional parameter gets the next of these, unless it is named `system`.
     offered = [first, system]
     for parameter in _parameters(function):
+        # The kinds are ordered. `*args` counts too, and gets one argument.
         is_positional = parameter.kind <= parameter.VAR_POSITIONAL
         if parameter.name == "system" and is_positional:
             args.append(system)
