@@ -52,15 +52,15 @@ class ExceptionParts(NamedTuple):
 
 def take_apart(error: BaseException) -> ExceptionParts:
     """Return the parts of an exception."""
-    cls = class_of(error)
+    cls = _original_of(class_of(error))
     attributes = _attributes_of(error)
     arguments: Sequence[object] = error.args
-    if issubclass(cls, BaseExceptionGroup):  # a subclass may have other `args`
+    if BaseExceptionGroup in cls.__mro__:  # a subclass may have other `args`
         message = attributes.pop("message")
         members: Any = attributes.pop("exceptions")
         arguments = (message, list(members))
     notes = [str(note) for note in vars(error).get("__notes__", ())]
-    return ExceptionParts(_original_of(cls), arguments, attributes, error.__cause__, notes)
+    return ExceptionParts(cls, arguments, attributes, error.__cause__, notes)
 
 
 def _attributes_of(error: BaseException) -> dict[str, object]:

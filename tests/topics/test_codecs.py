@@ -401,3 +401,12 @@ def test_too_little_memory_is_no_fault_of_a_message() -> None:
     codec = Codec().with_(Path, name="path", encode=str, decode=decode)
     with pytest.raises(MemoryError):
         codec.decode(Encoded("path", b"1"))
+
+
+def test_an_exception_keeps_its_notes_and_the_attributes_that_are_in_no_dict() -> None:
+    sent = FileNotFoundError(2, "No such file", "orders.csv")
+    sent.add_note("in the import")
+    codec = Codec(FileNotFoundError)
+    arrived = codec.decode(codec.encode(sent))
+    assert str(arrived) == "[Errno 2] No such file: 'orders.csv'"
+    assert vars(arrived) == {"__notes__": ["in the import"]}

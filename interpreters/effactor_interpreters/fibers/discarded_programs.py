@@ -152,7 +152,7 @@ class DiscardWatcher:
         self._storing_frame = frame if fate == "never read" else None
 
     def judge_suspect(self) -> None:
-        """Decide about the last node. Call it when the program waits, before it frees that."""
+        """Decide about the last node. That is done at the next one, and is needed at the end."""
         suspect = self._suspect
         if suspect is None:
             return

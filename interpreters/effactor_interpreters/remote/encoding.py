@@ -230,7 +230,7 @@ def _rebuilt(message: object, described: _DescribedError, codec: Codec) -> Excep
         # Some built-in errors check their arguments. Then the text is the only argument.
         for arguments in (args, [described["text"]]):
             with suppress(TypeError, ValueError):
-                return put_together(ExceptionParts(kind, arguments, attributes))
+                return cast("Exception", put_together(ExceptionParts(kind, arguments, attributes)))
     return RuntimeError(described["line"])
 
 

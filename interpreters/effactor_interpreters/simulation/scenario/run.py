@@ -256,7 +256,9 @@ class Setup(NamedTuple):
 def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
     """Run a scenario in a world, and end that."""
     decides.set(partial(buggify_in, world))
-    on_build.set(world.stepper.discards.built)
+    # A test often builds a program that it does not need, so an unread variable is no mistake.
+    watcher = DiscardWatcher(checks_variables=False)
+    on_build.set(watcher.built)
     value: Any = None
     error: BaseException | None = None
     patches = Patches()
@@ -282,7 +284,7 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
         with suppress(AttributeError):  # of a frozen dataclass
             for remark in (*_about_refused(run.refused), *world.connections.remarks()):
                 error.add_note(remark)
-    _warn_of_discards(world.stepper.discards)
+    _warn_of_discards(watcher)
     return run
 
 

@@ -10,7 +10,6 @@ import sys
 from typing import TYPE_CHECKING
 
 from effactor.errors import Livelock
-from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
@@ -37,14 +36,11 @@ class Stepper:
 
     Attributes:
         affected: Path of the actor or run to which an event is happening; else the scenario's.
-        discards: Notices the programs that a step builds and never runs.
     """
 
     def __init__(self, world: SimulatedWorld, max_refuels: int) -> None:
         """After a program has used up its fuel *max_refuels* times in a step, it is a livelock."""
         self.affected: str = SCENARIO
-        # A test often builds a program that it does not need, so an unread variable is no mistake.
-        self.discards: DiscardWatcher = DiscardWatcher(checks_variables=False)
         self._world = world
         self._loop = world.loop()
         self._max_refuels = max_refuels
@@ -190,7 +186,6 @@ class Stepper:
         finally:
             if outer is not None:
                 current_tasks[loop] = outer
-        self.discards.judge_suspect()
         if world.escaped is not None:
             self.check_escaped()
 
