@@ -80,7 +80,7 @@ def put_together(parts: ExceptionParts, *, text: str | None = None) -> BaseExcep
         parts: The parts.
         text: What `str` is to return, if that needs a part which was lost on the way.
     """
-    cls = parts.cls
+    cls: Any = parts.cls  # mypy takes no class of exceptions for hashable
     if text is not None and not issubclass(cls, StoredText):
         cls = _subclass(StoredText, cls)
     if not _read_only_slots(cls).isdisjoint(parts.attributes):

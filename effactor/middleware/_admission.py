@@ -61,7 +61,7 @@ class RetryMiddleware(Middleware):
         on: The types of exceptions to retry.
         key: A function of the context and the message that returns the key, or None for no key.
         remember: Number of replies to keep for each actor. They are kept when the actor restarts,
-            but not when it stops.
+            but not when it stops. Raise it if more messages can come before a retry does.
 
     Raises:
         ValueError: If *remember* is below 0.

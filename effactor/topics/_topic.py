@@ -290,7 +290,8 @@ class Subscription(Generic[M]):
         lease: Seconds that a member of a group may take for one message. After that, another member
             gets the message, too.
         undecodable: What to do with a message that cannot be decoded: make it a `"dead_letter"`,
-            ignore it (`"skip"`), or end the subscription (`"stop"`).
+            ignore it (`"skip"`), or end the subscription (`"stop"`). Skip on a topic that also has
+            the messages of other services; stop if no message may be passed over.
         pause: The pauses between the attempts in a group. The schedule gets the exceptions of the
             handler; if it ends, the message is a dead letter at once. By default, a pause doubles
             from 0.1 to 10 seconds, so that the last attempt is 83 seconds after the first.

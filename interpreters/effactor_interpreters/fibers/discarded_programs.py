@@ -127,7 +127,8 @@ class DiscardWatcher:
 
     def built(self, node: object, constructor: FrameType | None = None) -> None:
         """Learn of a new node. *constructor* is the frame of its `__init__`, if not the caller."""
-        self.judge_suspect()
+        if self._suspect is not None:  # it seldom is, and this runs for each node
+            self.judge_suspect()
         if constructor is None:
             constructor = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         frame = constructor.f_back
