@@ -46,6 +46,10 @@ RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-4], "heal", *KINDS[-4:])
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
 LASTING: Final = 10.0
 """The default duration of a temporary fault, in seconds of virtual time."""
+SKEW: Final = 60.0
+"""The seconds by which a clock jumps, unless the fault is planned."""
+DRIFT: Final = 0.5
+"""The fraction by which a clock runs too slow or too fast, unless the fault is planned."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -378,7 +382,8 @@ def partition(
         before_event: An actor and the number of its event, such as `("/payment", 3)`; see `crash`.
         after_event: An actor and the number of its event; see `crash`.
         at: See `crash`.
-        one_way: Whether messages from later groups to earlier ones still arrive.
+        one_way: Whether messages from later groups to earlier ones still arrive. Use it to test a
+            leader that still hears the others, but is no longer heard.
         lasting: The duration in seconds; None for no end.
 
     Returns:

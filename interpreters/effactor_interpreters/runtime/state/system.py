@@ -23,6 +23,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
 from effactor.events import DeadLettered, SystemEvent
+from effactor.programs._structure import on_build
 from effactor_interpreters.fibers.context_propagation import Carrier, Propagate
 from effactor_interpreters.fibers.context_variables import Carried, application_values, context_with
 from effactor_interpreters.fibers.coordination import Contents
@@ -123,7 +124,6 @@ class System(RunQueue["World"]):
         ask_timeout: float | None = None,
         slow: float | None = None,
         dead_letters: int = 1000,
-        dead_letter_bytes: int = 1_000_000,
         propagate: Propagate = False,
     ) -> None:
         super().__init__(world)
@@ -175,7 +175,7 @@ class System(RunQueue["World"]):
 
         # Dead letters and listeners.
         self.dead_letters: deque[DeadLetter] = deque(maxlen=dead_letters)
-        self._dead_letter_limit = DeadLetterLimit(dead_letters, dead_letter_bytes)
+        self._dead_letter_limit = DeadLetterLimit(dead_letters)
         self.lost_messages: LostMessages = LostMessages()
         self.observed: bool = False  # whether somebody listens to events
         self.traced: bool = False  # whether all messages travel in envelopes
@@ -372,6 +372,8 @@ class System(RunQueue["World"]):
     def context_from_here(self) -> Context:
         """Make a context for lasting work of this system, with the application's variables."""
         of_system: Carried = {ENTERED_SYSTEM: self, OWNING_SYSTEMS: (self,)}
+        if on_build.get() is not None:  # the simulator looks for discarded programs in handlers too
+            of_system[on_build] = on_build.get()
         return self.carrier.without(context_with(application_values() | of_system))
 
     def keep_start_context(self) -> None:
