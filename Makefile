@@ -116,7 +116,7 @@ campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
 campaign-temporal: setup servers ## durable runs on Temporal
 	$(call campaign,temporal,2)
 
-campaign-streams: setup servers faust ## topics, streams and stream agents, on Kafka and Redis
+campaign-streams: setup servers faust ## topics, streams and stream agents, on Kafka
 	$(call campaign,streams,1)
 
 campaign-hosts: setup servers ## hosts in processes, and on a Ray cluster of two nodes

@@ -13,8 +13,6 @@ if TYPE_CHECKING:
     from effactor.traces._trace import Trace
     from effactor_interpreters.brokers.kafka.broker import KafkaBroker
     from effactor_interpreters.brokers.memory import MemoryBroker
-    from effactor_interpreters.brokers.redis.broker import RedisBroker
-    from effactor_interpreters.brokers.redis.model import RedisModel
     from effactor_interpreters.dry_run.interpreter import dry_run
     from effactor_interpreters.durable.engine import RunStatus
     from effactor_interpreters.durable.interpreter import Durable
@@ -24,8 +22,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.synchronous import run_free
     from effactor_interpreters.hosts.processes import ProcessHosts
     from effactor_interpreters.hosts.ray import RayHosts
-    from effactor_interpreters.remote.mailbox import RedisMailbox
-    from effactor_interpreters.remote.registry_store import RedisRegistryStore
+    from effactor_interpreters.redis.mailbox import RedisMailbox
+    from effactor_interpreters.redis.registry_store import RedisRegistryStore
     from effactor_interpreters.runtime.asking.channel import Channel
     from effactor_interpreters.runtime.state.dead_letters import DeadLetter
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -50,9 +48,7 @@ __all__ = [
     "MemoryBroker",
     "ProcessHosts",
     "RayHosts",
-    "RedisBroker",
     "RedisMailbox",
-    "RedisModel",
     "RedisRegistryStore",
     "Request",
     "Run",
@@ -87,10 +83,8 @@ _HOMES = {
     "MemoryBroker": "effactor_interpreters.brokers.memory",
     "ProcessHosts": "effactor_interpreters.hosts.processes",
     "RayHosts": "effactor_interpreters.hosts.ray",
-    "RedisBroker": "effactor_interpreters.brokers.redis.broker",
-    "RedisMailbox": "effactor_interpreters.remote.mailbox",
-    "RedisModel": "effactor_interpreters.brokers.redis.model",
-    "RedisRegistryStore": "effactor_interpreters.remote.registry_store",
+    "RedisMailbox": "effactor_interpreters.redis.mailbox",
+    "RedisRegistryStore": "effactor_interpreters.redis.registry_store",
     "Request": "effactor_interpreters.fibers.stepping",
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",

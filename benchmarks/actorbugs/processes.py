@@ -25,20 +25,18 @@ from effactor import (
     program,
 )
 from effactor.actors import CancellationToken
-from effactor.interpreters import Faults, RedisBroker, RedisMailbox, RedisModel
+from effactor.interpreters import Faults, MemoryBroker, RedisMailbox
 from effactor.middleware import SkipRepeats
 from effactor.topics import Subscription, free_publish, topic
-from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.topics.part import topics_of
 
 
 @asynccontextmanager
 async def two_processes() -> AsyncGenerator[tuple[ActorSystem, ActorSystem]]:
-    """Start two systems that stand for processes over one Redis server."""
-    server = RedisModel()
+    """Start two systems that stand for processes with one broker."""
+    broker = MemoryBroker(encode=True)
     async with (
-        ActorSystem("shop", broker=RedisBroker(server)) as shop,
-        ActorSystem("web", broker=RedisBroker(server)) as web,
+        ActorSystem("shop", broker=broker) as shop,
+        ActorSystem("web", broker=broker) as web,
     ):
         yield shop, web
 
@@ -56,7 +54,8 @@ class Depot(Actor[int]):
         return self.shipped
 
 
-DEPOT: ActorRef[int] = ActorRef.at("redis://localhost/web/depot")
+REDIS = "redis://localhost"  # in a simulation, its mailboxes are in memory
+DEPOT: ActorRef[int] = ActorRef.at(f"{REDIS}/depot")
 
 
 class Orders(Actor[int]):
@@ -78,11 +77,11 @@ class Orders(Actor[int]):
 async def kept_but_not_told(*, tells_first: bool = False) -> None:
     disk: dict[str | None, int] = {}
     async with two_processes() as (shop, web):
-        depot = await web.spawn(Depot, "depot")
+        depot = await web.spawn(Depot, "depot", mailbox=RedisMailbox(REDIS, "depot"))
         orders = await shop.spawn(
             partial(Orders, disk, tells_first=tells_first),
             "orders",
-            mailbox=RedisMailbox(topics_of(system_of(shop)).broker, "orders"),
+            mailbox=RedisMailbox(REDIS, "orders"),
             middlewares=[SkipRepeats(disk.__contains__)],
         )
         await orders.tell(1)
@@ -182,14 +181,14 @@ class Copier(Actor[int]):
 async def copy_is_behind(*, compares: bool = False) -> None:
     copy = {"Ada": 0}
     async with two_processes() as (shop, web):
-        account = await shop.spawn(Account, "account")
+        account = await shop.spawn(Account, "account", mailbox=RedisMailbox(REDIS, "account"))
         await web.spawn(partial(Copier, copy), "copier")
         told = await account.ask(Earn(5))
         await asyncio.sleep(0.01)  # until the customer's next request, which the other process gets
         # Bug: the copy may be older than what the customer was told.
         shown = copy["Ada"]
         if compares and shown < told:
-            shown = await web.ask(ActorRef.at("redis://localhost/shop/account"), Earn(0))
+            shown = await web.ask(ActorRef.at(f"{REDIS}/account"), Earn(0))
     assert shown == told, f"the customer has {told} points, and sees {shown}"
 
 
@@ -223,9 +222,8 @@ class Bank(Actor[Transfer]):
 
 async def left_halfway(*, at_once: bool = False) -> None:
     balances = {"Ada": 5, "Bob": 0}
-    async with two_processes() as (shop, web):
-        await shop.spawn(partial(Bank, balances, at_once=at_once), "bank")
-        bank = await web.get_actor("redis://localhost/shop/bank")
+    async with ActorSystem("shop") as shop:
+        bank = await shop.spawn(partial(Bank, balances, at_once=at_once), "bank")
         customer = CancellationToken()
 
         async def leave() -> None:
@@ -277,7 +275,7 @@ BUGS = (
     ),
     Bug(
         "left_halfway",
-        "a customer leaves, which cancels half a transfer in another process",
+        "a customer leaves, which cancels half a transfer",
         "changes before a cancellation stay, as gRPC's documentation warns",
         "atomicity violation",
         None,

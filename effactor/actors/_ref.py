@@ -182,9 +182,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """Create a ref from a path, without a system.
 
         Args:
-            path: A path within the system that runs the program, such as `/inventory`. For an actor
-                in another process it is an address such as `redis://host/shop/inventory`, where
-                `shop` is the name of the actor's system.
+            path: A path within the system that runs the program, such as `/inventory`. Or the
+                address of a `RedisMailbox`: `redis://host/key`, or `redis://host/2/key` for the
+                database 2. The ref of an address finds its system as that of `virtual` does.
 
         Returns:
             A ref to the actor that has this path when the ref is used.
@@ -595,7 +595,22 @@ class UnboundVirtual(Unbound):
         return True  # it can always receive messages
 
 
+class UnboundAddress(UnboundVirtual):
+    """The binding of a ref to a mailbox on Redis: each use finds the system of the running code."""
+
+    __slots__ = ()
+
+    def _refuse_unbound(self, *_arguments: object, **_options: object) -> Never:
+        raise UnboundRef(self.path)
+
+    ask_threadsafe = _refuse_unbound
+    tell_threadsafe = _refuse_unbound
+    join = _refuse_unbound
+
+
 def _unbound(path: str, incarnation: int | None) -> Unbound:
+    if not path.startswith("/"):
+        return UnboundAddress(path)
     # A path with more than a class and an id is that of a virtual actor's child.
     has_class_and_id = path.removeprefix(VIRTUAL_ROOT).count("/") == 1
     is_virtual = incarnation is None and path.startswith(VIRTUAL_ROOT) and has_class_and_id

@@ -168,32 +168,12 @@ class RegistryStore(ABC):
     for the same key.
     """
 
-    is_exclusive: bool = False
-    """Whether an actor must not start if `put` fails, because another process may have it."""
-
-    def serve(self, system: Any) -> None:  # noqa: B027 - optional
-        """Store the system of the actors."""
-
-    def holds(self, key: str) -> bool:
-        """Tell whether this process still has the actor. If not, `on_stopped` does not run.
-
-        Args:
-            key: The key.
-
-        Returns:
-            True, unless the store is exclusive and another process may have the actor.
-        """
-        return True
-
     @abstractmethod
     async def put(self, key: str) -> None:
         """Add a key. If the key exists, nothing changes.
 
         Args:
             key: The key.
-
-        Raises:
-            ActiveElsewhere: If the actor is active in another process.
         """
 
     @abstractmethod

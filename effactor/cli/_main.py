@@ -31,7 +31,8 @@ _COMMANDS: Final = {
     "outbox": _Subcommand("_outbox", "Show and retry what persistent actors have not delivered."),
     "flow": _Subcommand("_flow", "Check and draw flows in YAML or JSON."),
     "worker": _Subcommand("_worker", "Run the agents of a stream processing app."),
-    "topics": _Subcommand("_topics", "Show the state of topics on a Redis server."),
+    "topics": _Subcommand("_topics", "Show the state of topics on Kafka."),
+    "mailbox": _Subcommand("_mailbox", "List and resend the dead letters of a Redis mailbox."),
 }
 
 
@@ -76,7 +77,7 @@ def cli(context: click.Context) -> None:
     effactor ui shop.db
     effactor flow validate pipeline.yaml --registry shop.agents
     effactor worker bank.transfers -l info
-    effactor topics lag --broker redis://localhost
+    effactor topics lag --broker kafka://localhost:9092
     """  # noqa: D301 - \b is click's mark for lines to keep
     if context.invoked_subcommand is None:
         click.echo(context.get_help())

@@ -20,18 +20,17 @@ from effactor.cli._console import (
     document,
 )
 from effactor.programs._typevars import T
-from effactor.topics._broker import Broker, StoredDeadLetter
+from effactor.topics._broker import Broker, StoredDeadLetter, check_not_redis
 
 _SERVER_OPTIONS: Final = (
     click.Option(
         ["--broker"],
-        default="redis://localhost",
-        help="Redis or Kafka.",
+        default="kafka://localhost:9092",
+        help="The address of Kafka.",
         envvar="EFFACTOR_BROKER",
         show_envvar=True,
         metavar="URL",
     ),
-    click.Option(["--prefix"], default="effactor:", help="As in `RedisBroker(prefix=)`."),
     click.Option(
         ["--kafka-config"],
         type=click.Path(path_type=Path),
@@ -52,15 +51,15 @@ _ALL_OPTION: Final = click.Option(["--all", "every"], is_flag=True, help="Those 
 
 @click.group
 def topics() -> None:
-    """Show the state of topics on Redis or Kafka."""
+    """Show the state of topics on Kafka."""
 
 
 @topics.group("dead-letters", no_args_is_help=False)
 def dead_letters() -> None:
-    """List, send again and drop the dead letters of groups and mailboxes.
+    """List, send again and drop the dead letters of consumer groups.
 
-    TOPIC is the name of a topic or of a `RedisMailbox`, and ID the id of one message. Without them,
-    all dead letters are meant. The commands do not import your code. Times are in UTC.
+    TOPIC is the name of a topic, and ID the id of one message. Without them, all dead letters are
+    meant. The commands do not import your code. Times are in UTC.
     """
 
 
@@ -89,7 +88,7 @@ def drop(*, every: bool, **options: Any) -> None:
 
 
 def _ask_server(
-    request: Callable[[Broker], Awaitable[T]], broker: str, prefix: str, kafka_config: Path | None
+    request: Callable[[Broker], Awaitable[T]], broker: str, kafka_config: Path | None
 ) -> T:
     """Make a request of the server that the options name."""
 
@@ -100,11 +99,8 @@ def _ask_server(
             await server.finish()
 
     try:
-        if broker.startswith("kafka://"):
-            server: Broker = interpreters.KafkaBroker(broker, config=kafka_config)
-        else:
-            server = interpreters.RedisBroker(broker, prefix=prefix)
-        return asyncio.run(ask(server))
+        check_not_redis("--broker", broker)
+        return asyncio.run(ask(interpreters.KafkaBroker(broker, config=kafka_config)))
     except (OSError, ValueError, LookupError) as error:
         raise WrongInput(str(error)) from None
 

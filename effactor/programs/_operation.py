@@ -130,17 +130,15 @@ def _is_agent_of_pydantic_ai(cls: type) -> bool:
 
 
 class RemoteAddress(NamedTuple):
-    """The parts of an address.
+    """The parts of the address of a mailbox on Redis.
 
     Attributes:
-        server: Host and port of the server that connects the processes.
-        system: Name of the actor's system.
-        path: The actor's path in that system, such as `/inventory`.
+        url: The server, with the number of its database if that is given.
+        key: The key of the mailbox.
     """
 
-    server: str
-    system: str
-    path: str
+    url: str
+    key: str
 
 
 def remote_address(path: str) -> RemoteAddress | None:
@@ -150,13 +148,19 @@ def remote_address(path: str) -> RemoteAddress | None:
         return None
     server, *segments = rest.split("/")
     port = server.rpartition("]")[2].partition(":")[2] or "0"
-    if "@" in server or "password=" in rest or not port.isdigit():
+    # An address is written to traces and journals, so this error does not quote it.
+    if "@" in rest or "?" in rest or not port.isdigit():
         raise ValueError(
-            "the address of an actor must not contain credentials, and its port must be a number: "
-            "write redis://host/..., and give the credentials to the system's RedisBroker"
+            "an address must not contain credentials or options, and its port must be a number: "
+            "write redis://host/key; for a server with a password, use "
+            "RedisMailbox(url, key).ref(system)"
         )
-    if scheme != "redis" or len(segments) < 2 or not all(segments) or not server:  # noqa: PLR2004
-        like = "'redis://host/shop/inventory'"
-        raise ValueError(f"the address of an actor must look like {like}, got {quoted(path)}")
-    system, *actor = segments
-    return RemoteAddress(server, system, f"/{'/'.join(actor)}")
+    has_database = len(segments) > 1 and segments[0].isdigit()
+    keys = segments[1:] if has_database else segments
+    if scheme not in {"redis", "rediss"} or not server or len(keys) != 1 or not keys[0]:
+        raise ValueError(
+            "an address must name the key of a RedisMailbox, as in 'redis://host/key', or "
+            f"'redis://host/2/key' for the database 2, got {quoted(path)}"
+        )
+    url, _, key = path.rpartition("/")
+    return RemoteAddress(url, key)

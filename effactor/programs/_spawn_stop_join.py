@@ -257,8 +257,8 @@ def free_lookup(path: str) -> Program[ActorRef[Any], ActorNotFound]:
     """Find a running actor by its path.
 
     Args:
-        path: Path within the system, such as `/shop/till`; or in another process, such as
-            `redis://host/shop/till`.
+        path: Path within the system, such as `/shop/till`; or the address of a `RedisMailbox`,
+            such as `redis://host/key`, which is found whether an actor runs or not.
 
     Returns:
         A program that returns the ref, or fails with `ActorNotFound`.

@@ -1,6 +1,6 @@
 """Asks over topics: the envelope of a request or reply, and the matching of both.
 
-To ask an agent in memory or on Redis, other systems publish a message of type `effactor:Envelope`
+To ask an agent in memory, other systems publish a message of type `effactor:Envelope`
 to its topic. On Kafka, `kafka/records.py` writes the same parts in Faust's form.
 
     {"type": "bank:Add", "value": {"a": 4, "b": 4},

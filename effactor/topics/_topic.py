@@ -175,7 +175,7 @@ class Topic(Generic[Published]):
         return message
 
     def partition_of(self, key: Key, partitions: int | None = None) -> int:
-        """Return the number of the partition for a key, in memory and on Redis.
+        """Return the number of the partition for a key, in memory.
 
         Args:
             key: The key.

@@ -1,12 +1,12 @@
 """The interpreters of effactor: they run actors and programs. Users import `effactor.interpreters`.
 
 * `fibers`: the loop that runs a program
-* `brokers`: what carries the messages of topics: memory, Redis
+* `brokers`: what carries the messages of topics: memory, Kafka
 * `runtime`: the actor runtime, which live and simulated runs share
 * `live`: time, timers, randomness and message delivery from asyncio and the machine
 * `simulation`: the same on virtual time, in orders that a seed determines; `explore` and `replay`
 * `dry_run`: records what a program would do, and performs nothing
-* `remote`: actors of other systems, over Redis
+* `redis`: a mailbox and a registry store on Redis
 * `testing`: the plugin for pytest, and simulated worlds for Hypothesis
 
 Does not belong here: what describes actors, programs and faults as values; agents, flows and the

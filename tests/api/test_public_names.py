@@ -142,7 +142,7 @@ modules = [effactor, *(each for _, each in inspect.getmembers(effactor, inspect.
 for module in modules:
     pydoc.render_doc(module)
 try:
-    effactor.interpreters.RedisBroker("redis://127.0.0.1")
+    effactor.interpreters.RedisMailbox("redis://127.0.0.1", "key")
 except ModuleNotFoundError as error:
     print(error)
 """
@@ -150,7 +150,7 @@ except ModuleNotFoundError as error:
         [sys.executable, "-c", program], capture_output=True, text=True, check=False
     )
     assert done.stderr == ""
-    assert done.stdout == "RedisBroker needs msgspec: pip install 'effactor[redis]'\n"
+    assert done.stdout == "RedisMailbox needs redis-py and hiredis: pip install 'effactor[redis]'\n"
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
 """The promises of every broker, as in docs/actors/publish-and-subscribe.md.
 
 A new broker joins `BROKERS`. Kafka runs by the real clock, so these scenarios wait for conditions.
-What only memory and Redis promise, or what needs a virtual clock, is in test_brokers.py and
-test_dead_letters.py.
+What only the broker in memory promises, or what needs a virtual clock, is in
+test_brokers.py and test_dead_letters.py.
 """
 
 from __future__ import annotations
@@ -18,12 +18,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, handler, pool
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.schedules import spaced
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Output
@@ -34,8 +33,8 @@ if TYPE_CHECKING:
     from effactor.topics import Broker, Topic
     from effactor.topics._broker import Batch, Member
 
-BROKERS: Final = ["memory", "encoded", "redis-model", "redis", "kafka"]
-SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+BROKERS: Final = ["memory", "encoded", "kafka"]
+SERVERS: Final = {"kafka": "kafka_server"}
 CUSTOMERS: Final = "abcdg"  # on each broker, they are in all three partitions
 
 
@@ -136,9 +135,6 @@ def run(request: pytest.FixtureRequest) -> Callable[[Callable[[Shop], Any]], Non
         connect: Callable[[], Broker]
         if name == "kafka":
             connect = partial(KafkaBroker, server.address, start="now")  # as the others do
-        elif name.startswith("redis"):
-            at = VirtualTime(server) if server else RedisModel()
-            connect = partial(RedisBroker, at, prefix=new_prefix(), session_timeout=60)
         else:
             connect = repeat(MemoryBroker(encode=name == "encoded")).__next__
         async with AsyncExitStack() as stack:

@@ -1,7 +1,6 @@
-"""What the brokers in memory and on Redis promise beyond test_all_brokers.py, live and simulated.
+"""What the broker in memory promises beyond test_all_brokers.py, live and simulated.
 
-A real server is there in the live world alone; the model of one is in all. What subscribers without
-a group may rely on has most of its tests in test_publishing.py.
+What subscribers without a group may rely on has most of its tests in test_publishing.py.
 """
 
 from __future__ import annotations
@@ -13,11 +12,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from redis_servers import RedisServer, VirtualTime, new_prefix
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import MemoryBroker
 from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.brokers.memory import GroupMember
 
@@ -28,13 +26,9 @@ if TYPE_CHECKING:
 
     from effactor.topics import Broker
 
-BROKERS: Final[dict[str, Callable[[RedisServer], Broker]]] = {
-    "memory": lambda _: MemoryBroker(),
-    "encoded": lambda _: MemoryBroker(encode=True),
-    "redis": lambda server: RedisBroker(VirtualTime(server), prefix=new_prefix()),
-    "redis-model": lambda _: RedisBroker(
-        RedisModel(), session_timeout=60
-    ),  # fewer steps in an hour
+BROKERS: Final[dict[str, Callable[[], Broker]]] = {
+    "memory": MemoryBroker,
+    "encoded": lambda: MemoryBroker(encode=True),
 }
 
 
@@ -76,21 +70,19 @@ class Clerk(Actor[Order]):
         pytest.param(
             (world, name),
             id=f"{world.name}-{name}",
-            marks=pytest.mark.process if name == "redis" else marks_of(world),
+            marks=marks_of(world),
         )
         for world in WORLDS
         for name in BROKERS
-        if name != "redis" or world.name == "live"
     ]
 )
 def run(request: pytest.FixtureRequest) -> Callable[[Callable[..., Any]], Any]:
     """Run a scenario with a system that has the broker."""
     world, name = request.param
-    server: Any = request.getfixturevalue("redis_server") if name == "redis" else None
 
     def with_broker(scenario: Callable[[ActorSystem], Any]) -> Any:
         async def body(_: ActorSystem) -> Any:
-            async with ActorSystem("shop", broker=BROKERS[name](server)) as system:
+            async with ActorSystem("shop", broker=BROKERS[name]()) as system:
                 return await scenario(system)
 
         return world.run(body)

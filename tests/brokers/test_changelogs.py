@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from table_workers import Replica, Site
 from waiting import until
 from worlds import WORLDS, marks_of
 
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:
@@ -27,8 +26,8 @@ if TYPE_CHECKING:
     Scenario: TypeAlias = Callable[[Site], Coroutine[Any, Any, None]]
     Run: TypeAlias = Callable[[Scenario], None]
 
-BROKERS: Final = ["memory", "redis-model", "redis", "kafka"]
-SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+BROKERS: Final = ["memory", "kafka"]
+SERVERS: Final = {"kafka": "kafka_server"}
 
 
 @pytest.fixture(
@@ -52,9 +51,6 @@ def run(request: pytest.FixtureRequest) -> Run:
         connect: Callable[[], Broker]
         if name == "kafka":
             connect = partial(KafkaBroker, server.address)
-        elif name.startswith("redis"):
-            at = VirtualTime(server) if server else RedisModel()
-            connect = partial(RedisBroker, at, prefix=new_prefix(), session_timeout=60)
         else:
             connect = repeat(MemoryBroker(encode=True)).__next__
         async with AsyncExitStack() as stack:

@@ -10,12 +10,11 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from redis_servers import VirtualTime, new_prefix
 from worlds import ONE_OF_EACH
 
 from effactor import Actor, ActorRef, ActorSystem, Message
 from effactor.errors import MailboxFull, Undecodable
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisMailbox, RedisModel
+from effactor.interpreters import MemoryBroker, RedisMailbox
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Encoded, Subscription, topic

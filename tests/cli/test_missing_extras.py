@@ -22,14 +22,13 @@ class Need(NamedTuple):
 
 
 NEEDS = {
-    "redis": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
-    "hiredis": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
-    "msgspec": Need("redis", 'RedisBroker("redis://127.0.0.1:1")'),
+    "redis": Need("redis", 'RedisMailbox("redis://127.0.0.1:1", "key")'),
+    "hiredis": Need("redis", 'RedisMailbox("redis://127.0.0.1:1", "key")'),
+    "msgspec": Need("redis", 'RedisMailbox("redis://127.0.0.1:1", "key")'),
     "confluent_kafka": Need("kafka", 'KafkaBroker("kafka://127.0.0.1:1")'),
     "yaml": Need("yaml", 'from_yaml("agent: a", Registry())'),
     "cronsim": Need("cron", 'App("a").crontab("* * * * *")(nothing)'),
     "hypothesis": Need("testing", "import effactor.testing"),
-    "lupa": Need("testing", "RedisModel()"),
     "cloudpickle": Need("processes", "import effactor_interpreters.hosts.pickling"),
     "temporalio": Need("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
     "asyncpg": Need("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
@@ -40,7 +39,7 @@ NEEDY = """
 import asyncio
 from effactor import *
 from effactor.flow import Registry, from_yaml
-from effactor.interpreters import Durable, KafkaBroker, RedisBroker, RedisModel, Simulation
+from effactor.interpreters import Durable, KafkaBroker, RedisMailbox, Simulation
 from effactor.stream_agents import App
 
 async def nothing(): ...
@@ -128,7 +127,7 @@ CASES = [
     *(
         (module, "redis", command)
         for module in ("redis", "hiredis", "msgspec")
-        for command in TOPICS
+        for command in MAILBOX
     ),
     *(("confluent_kafka", "kafka", command) for command in KAFKA),
     *(("msgspec", "kafka", command) for command in KAFKA),
@@ -181,8 +180,8 @@ def test_a_missing_extra_gives_one_line(
 
     # Imported without the module, these would stay broken for later tests.
     import_module("redis.asyncio")
-    for name in ("redis.broker", "redis.model", "kafka.broker"):
-        import_module(f"effactor_interpreters.brokers.{name}")
+    import_module("effactor_interpreters.redis.mailbox")
+    import_module("effactor_interpreters.brokers.kafka.broker")
     shell.write("needy.py", NEEDY.format(line=NEEDS[module].line))
     shell.write("early.py", "from needy import *\nneed()")
     shell.write("steps.py", "def same(value: int) -> int: return value")

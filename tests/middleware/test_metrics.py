@@ -31,7 +31,6 @@ from effactor.interpreters import (
     Durable,
     KafkaBroker,
     MemoryBroker,
-    RedisBroker,
     Simulation,
     simulate,
     trace_messages,
@@ -166,12 +165,8 @@ def test_the_global_provider_is_the_default_also_if_it_is_set_later() -> None:
     assert done.stderr == ""
 
 
-@pytest.fixture(
-    params=["memory", *(pytest.param(it, marks=pytest.mark.process) for it in ("redis", "kafka"))]
-)
+@pytest.fixture(params=["memory", pytest.param("kafka", marks=pytest.mark.process)])
 def broker(request: pytest.FixtureRequest) -> Any:
-    if request.param == "redis":
-        return RedisBroker(request.getfixturevalue("redis_server").url, prefix=f"{uuid4().hex}:")
     if request.param == "kafka":
         return KafkaBroker(request.getfixturevalue("kafka_server").address)
     return MemoryBroker()

@@ -14,7 +14,6 @@ import pytest
 from kafka_servers import new_name
 from opentelemetry import trace
 from opentelemetry.trace import SpanKind
-from redis_servers import new_prefix
 from temporal_servers import replay
 from traced import Traced
 from waiting import until
@@ -24,7 +23,6 @@ from effactor.interpreters import (
     Durable,
     KafkaBroker,
     MemoryBroker,
-    RedisBroker,
     RedisMailbox,
     trace_messages,
 )
@@ -38,7 +36,7 @@ if TYPE_CHECKING:
     from opentelemetry.sdk.trace import ReadableSpan
     from redis_servers import RedisServer
 
-BROKERS = ["memory", *(pytest.param(it, marks=pytest.mark.process) for it in ("redis", "kafka"))]
+BROKERS = ["memory", pytest.param("kafka", marks=pytest.mark.process)]
 
 
 @pytest.fixture(params=BROKERS)
@@ -47,9 +45,6 @@ def connect(request: pytest.FixtureRequest) -> Callable[[], Any]:
         shared = MemoryBroker()
         return lambda: shared
     server = request.getfixturevalue(f"{request.param}_server")
-    prefix = new_prefix()
-    if request.param == "redis":
-        return lambda: RedisBroker(server.url, prefix=prefix)
     return lambda: KafkaBroker(server.address)
 
 
@@ -93,7 +88,6 @@ async def test_subscribers_and_stream_agents_continue_the_trace(connect: Callabl
     assert all(headers) or isinstance(broker, MemoryBroker)
     systems: dict[object, str] = {
         MemoryBroker: "effactor",
-        RedisBroker: "redis",
         KafkaBroker: "kafka",
     }
     for destination, group in (f"{name}-orders", bill.group), (f"{name}-bills", "clerks"):
@@ -173,14 +167,12 @@ class Echo(Actor[str]):
 
 async def test_asks_through_redis_continue_the_trace(redis_server: RedisServer) -> None:
     traced = Traced()
-    prefix = new_prefix()
-    ours, theirs = (RedisBroker(redis_server.url, prefix=prefix) for _ in range(2))
-    async with ActorSystem("web", broker=ours) as web, ActorSystem("shop", broker=theirs) as shop:
+    async with ActorSystem("web") as web, ActorSystem("shop") as shop:
         trace_messages(web, traced.provider)
         trace_messages(shop, traced.provider)
-        await shop.spawn(Echo, "echo")
-        stored = await shop.spawn(Echo, mailbox=RedisMailbox(theirs, "inbox"))
-        far = await web.get_actor(f"{redis_server.url}/shop/echo")
+        mailbox = RedisMailbox(redis_server.url, new_name())
+        stored = await shop.spawn(Echo, mailbox=mailbox)
+        far = await web.get_actor(mailbox.address)
         with traced.tracer.start_as_current_span("far"):
             await far.ask("hello")
         with traced.tracer.start_as_current_span("stored"):

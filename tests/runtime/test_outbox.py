@@ -37,8 +37,6 @@ from effactor.errors import StoreFailed, Unencodable
 from effactor.interpreters import (
     Durable,
     MemoryBroker,
-    RedisBroker,
-    RedisModel,
     Simulation,
     crash_sweep,
     simulate,
@@ -627,35 +625,18 @@ async def test_entries_wait_for_a_process_that_has_their_receiver(
 @pytest.mark.search
 @simulated
 async def test_the_next_process_finds_the_topic_in_the_module_of_the_sender() -> None:
-    server = RedisModel()
-    async with ActorSystem(store=BANK, broker=RedisBroker(server)) as listener:
+    broker = MemoryBroker(encode=True)
+    async with ActorSystem(store=BANK, broker=broker) as listener:
         got = await receiver(listener)
         await listener.run_free(free_subscribe(NEWS, INBOX))
-        broker: Any = RedisBroker(server)
-        broker.publish = mock.Mock(side_effect=TimeoutError)
-        async with ActorSystem(store="other.db", broker=broker) as system:
+        failing: Any = MemoryBroker()
+        failing.publish = mock.Mock(side_effect=TimeoutError)
+        async with ActorSystem(store="other.db", broker=failing) as system:
             await system.ask(SENDER, Act(lambda: free_publish(NEWS, "a")))
-        async with ActorSystem(store="other.db", broker=RedisBroker(server)) as system:
+        async with ActorSystem(store="other.db", broker=broker) as system:
             await delivered(system)
         await asyncio.sleep(1)
     assert got == ["a"]
-
-
-@pytest.mark.search
-@simulated
-async def test_a_message_for_another_process_waits_until_that_is_there() -> None:
-    server = RedisModel()
-    address: ActorRef[Any] = ActorRef[Any].at("redis://localhost/shop/inbox")
-    async with ActorSystem(store=BANK, broker=RedisBroker(server)) as system:
-        await system.ask(SENDER, tells("a", "b", to=address))
-        await asyncio.sleep(20)
-        [first, _second] = await entries(system)
-        async with ActorSystem("shop", broker=RedisBroker(server)) as shop:
-            got = await receiver(shop)
-            await delivered(system)
-    assert first.error
-    assert first.attempts == 0
-    assert got == ["a", "b"]
 
 
 # ---------------------------------------------------------------- the operator

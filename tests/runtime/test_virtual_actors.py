@@ -45,7 +45,6 @@ from effactor.actors import (
     VirtualId,
 )
 from effactor.errors import (
-    ActiveElsewhere,
     ActorStopped,
     AskCancelled,
     AskTimeout,
@@ -1177,45 +1176,6 @@ async def test_a_store_that_fails_loses_no_message_and_leaks_no_actor(
     assert "failed to delete the id of" in caplog.text
     with pytest.raises(ConnectionError, match="list"):
         await registry.known_ids()
-
-
-class ElsewhereStore(RegistryStore):
-    """Says that each actor is active in another process."""
-
-    address = "redis://elsewhere/shop/session"
-
-    async def put(self, key: str) -> None:
-        raise ActiveElsewhere(self.address)
-
-    async def delete(self, key: str) -> None: ...
-
-    async def list_all(self) -> list[str]:
-        return []
-
-
-async def test_an_ask_fails_if_the_actor_is_active_where_the_broker_cannot_reach_it(
-    system: ActorSystem,
-) -> None:
-    registry = VirtualActorRegistry(system, ElsewhereStore())
-    asks = [registry.ask(Session, "s", number, timeout=100) for number in range(2)]
-    for error in await asyncio.gather(*asks, return_exceptions=True):
-        assert isinstance(error, RuntimeError)
-        assert "the broker of this system cannot reach it" in str(error)
-    assert log == []
-    assert not registry.active_count
-
-
-async def test_a_tell_is_a_dead_letter_if_the_actor_is_active_where_the_broker_cannot_reach_it(
-    system: ActorSystem,
-) -> None:
-    registry = VirtualActorRegistry(system, ElsewhereStore())
-    await registry.tell(Session, "s", "lost")
-    await asyncio.sleep(1)
-    [dead_letter] = system.dead_letters
-    assert dead_letter.message == "lost"
-    assert dead_letter.target == ElsewhereStore.address
-    assert "the broker of this system cannot reach it" in dead_letter.reason
-    assert log == []
 
 
 # ------------------------------------------------------------ wrong input

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 class MyActor(Actor[str]):
     async def on_receive(self, message: str) -> str:
-        return f"{message}, {self.context.message.id}"
+        return f"{message}, worker"
 
 
 async def test_a_mailbox_at_a_redis_server(redis_server: RedisServer) -> None:
@@ -29,5 +29,5 @@ async def test_a_mailbox_at_a_redis_server(redis_server: RedisServer) -> None:
     async with ActorSystem("app") as system:
         given = {"system": system, "MyActor": MyActor, "pool": pool}
         ref = (await run_awaiting(code, given))["ref"]
-        assert (await ref.ask("hello")).startswith("hello, actor:inbox:worker/0/")
+        assert await ref.ask("hello") == "hello, worker"
     await pool.aclose()

@@ -54,7 +54,7 @@ def test_an_agent_adds_numbers_for_whoever_asks(
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("server", ["redis_server", "kafka_server"])
+@pytest.mark.parametrize("server", ["kafka_server"])
 async def test_an_agent_adds_numbers_for_another_process(
     server: str,
     request: pytest.FixtureRequest,

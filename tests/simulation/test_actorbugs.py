@@ -53,7 +53,7 @@ def test_the_portfolio_finds_the_bug_and_its_token_replays_it(bug: Bug) -> None:
 @each
 def test_the_depth_is_the_least_number_of_deviations(bug: Bug) -> None:
     # Level by level, from the default order: the first failure has the fewest deviations.
-    schedules = scaled(30 if bug in processes.BUGS else 120)  # the model of Redis is slow
+    schedules = scaled(120)
     verdict = explore(bug.scenario, schedules, strategy="deviations", **bug.conditions)
     if verdict.failure is None:
         assert verdict.bound is not None

@@ -16,7 +16,7 @@ from held_commits import HeldCommits, stored_entries
 from worlds import Simulated, in_one_of_each, in_one_world
 
 from effactor import free_call, free_sleep
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel, explore
+from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, Record, StreamT, Table, hopping, tumbling
 
 if TYPE_CHECKING:
@@ -504,7 +504,7 @@ async def test_changes_for_several_events_at_once_are_made_again_for_each(world:
 
 def test_the_events_of_two_topics_reach_the_changelog_in_order() -> None:
     async def body(_: ActorSystem) -> dict[str, int]:
-        app = App("bank", broker=RedisBroker(RedisModel()))
+        app = App("bank", broker=MemoryBroker(encode=True))
         sums = app.Table("sums", default=int)
 
         @app.agent(app.topic("x", "y"), name="books")

@@ -366,7 +366,9 @@ def test_the_environment_names_the_broker(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_faust_s_spellings_of_a_broker_and_a_serializer_are_accepted() -> None:
-    App("bank", broker="redis://localhost")
+    App("bank", broker="kafka://localhost")
+    with pytest.raises(ValueError, match=r"Redis cannot be the broker.*Kafka.*RedisMailbox"):
+        App("bank", broker="redis://localhost")
     with pytest.raises(ValueError, match=r"broker or EFFACTOR_BROKER must be .* 'amqp'"):
         App("bank", broker="amqp://localhost")
 

@@ -15,13 +15,12 @@ from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from typing_extensions import override
 from waiting import until
 from worlds import ONE_OF_EACH, marks_of
 
 from effactor.errors import MessageDropped
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.programs import pure
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
 Run: TypeAlias = "Callable[[Callable[[Shop], Awaitable[None]]], None]"
 Numbers: TypeAlias = tuple[int | None, int | None]
 
-SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+SERVERS: Final = {"kafka": "kafka_server"}
 START: Final = 1_500_000_000  # the seconds since 1970 from which the times of events count
 
 
@@ -168,12 +167,8 @@ def runner(request: pytest.FixtureRequest) -> Run:
     def new_shop() -> Shop:
         if name == "kafka":
             return Shop(lambda: KafkaBroker(server.address), new_name())
-        if name == "memory":
-            broker = MemoryBroker()
-            return Shop(lambda: broker)
-        at = VirtualTime(server) if server else RedisModel()
-        prefix = new_prefix()
-        return Shop(lambda: RedisBroker(at, prefix=prefix, session_timeout=60))
+        broker = MemoryBroker()
+        return Shop(lambda: broker)
 
     def run_scenario(scenario: Callable[[Shop], Awaitable[None]]) -> None:
         async def body(_: object = None) -> None:
@@ -203,12 +198,12 @@ def places(*brokers: str) -> list[Any]:
     ]
 
 
-@pytest.fixture(params=places("memory", "redis", "kafka"))
+@pytest.fixture(params=places("memory", "kafka"))
 def everywhere(request: pytest.FixtureRequest) -> Run:
     return runner(request)
 
 
-@pytest.fixture(params=places("memory", "redis-model"))
+@pytest.fixture(params=places("memory"))
 def run(request: pytest.FixtureRequest) -> Run:
     return runner(request)
 

@@ -12,7 +12,7 @@ from worlds import Simulated, in_one_world
 
 from effactor import Program, fail, free_sleep, pure
 from effactor.errors import ActorStopped
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
 from effactor.streams import Stream, every, stream_of
 
@@ -26,11 +26,11 @@ Connect: TypeAlias = "Callable[[], Broker]"
 CAPACITY = 10
 
 
-@pytest.fixture(params=["memory", "redis"])
-def connect(request: pytest.FixtureRequest) -> Connect:
+@pytest.fixture
+def connect() -> Connect:
     """Return a function that returns the broker for one more worker."""
-    memory, model = MemoryBroker(capacity=CAPACITY), RedisModel()
-    return lambda: memory if request.param == "memory" else RedisBroker(model, capacity=CAPACITY)
+    memory = MemoryBroker(capacity=CAPACITY)
+    return lambda: memory
 
 
 def hearing(app: App, name: str = "out") -> list[int]:

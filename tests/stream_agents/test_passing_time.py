@@ -16,7 +16,7 @@ from worlds import Simulated
 
 from effactor import free_call
 from effactor.errors import ActorStopped
-from effactor.interpreters import MemoryBroker, RedisBroker
+from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, Table, hopping, tumbling
 
@@ -104,15 +104,13 @@ class Site:
 @pytest.fixture(
     params=[
         "memory",
-        pytest.param("redis_server", marks=pytest.mark.campaign),
         pytest.param("kafka_server", marks=pytest.mark.process),
     ]
 )
 def broker(request: pytest.FixtureRequest) -> Any:
     if request.param == "memory":
         return MemoryBroker()
-    url = request.getfixturevalue(request.param).url
-    return RedisBroker(url, prefix=f"{new_name()}:") if request.param == "redis_server" else url
+    return request.getfixturevalue(request.param).url
 
 
 @pytest.mark.search

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 KEYS = "abcdefgh"
 
 
-@pytest.fixture(params=deployments.brokers("redis", "kafka"))
+@pytest.fixture(params=deployments.brokers("kafka"))
 def deploy(request: pytest.FixtureRequest) -> Deploy:
     return deployments.deploy(request)
 

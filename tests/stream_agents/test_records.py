@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from waiting import until
 from worlds import WORLDS, in_one_world, marks_of
 
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:
@@ -22,11 +21,10 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor.topics import Broker
 
 Run: TypeAlias = "Callable[[Callable[[App], Awaitable[None]]], None]"
 
-SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+SERVERS: Final = {"kafka": "kafka_server"}
 NOON: Final = datetime(2024, 5, 1, 12, 0, 0, 1000, tzinfo=UTC)
 HEADERS: Final[dict[str, bytes | None]] = {"tenant": b"\xff\t@\n=", "ä=\\": b"", "flag": None}
 
@@ -57,7 +55,7 @@ class Seen:
             marks=pytest.mark.process if name in SERVERS else marks_of(world),
         )
         for world in WORLDS
-        for name in ("memory", "redis-model", "redis", "kafka")
+        for name in ("memory", "kafka")
         if name == "memory" or world.name == "live"
     ]
 )
@@ -69,11 +67,7 @@ def run(request: pytest.FixtureRequest) -> Run:
     def new_app() -> App:
         if name == "kafka":
             return App(new_name(), broker=KafkaBroker(server.address))
-        broker: Broker = MemoryBroker()
-        if name != "memory":
-            at = VirtualTime(server) if server else RedisModel()
-            broker = RedisBroker(at, prefix=new_prefix(), session_timeout=60)
-        return App("shop", broker=broker)
+        return App("shop", broker=MemoryBroker())
 
     def run_scenario(scenario: Callable[[App], Awaitable[None]]) -> None:
         async def body(_: object = None) -> None:

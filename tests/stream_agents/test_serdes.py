@@ -15,7 +15,7 @@ from kafka_servers import new_name
 from waiting import until
 
 from effactor.errors import Unencodable
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Serde, StreamT
 
 if TYPE_CHECKING:
@@ -110,7 +110,6 @@ async def dead_letters_of(broker: Broker, topic: str, number: int) -> list[Store
         (json_schema, MemoryBroker),
         (protobuf, MemoryBroker),
         (avro_with_ids_in_headers, MemoryBroker),
-        pytest.param(avro, lambda: RedisBroker(RedisModel()), id="avro-redis"),
     ],
 )
 async def test_serialized_events_are_asked_for_grouped_and_sent_again(

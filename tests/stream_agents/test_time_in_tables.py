@@ -18,7 +18,7 @@ from waiting import until
 from worlds import in_one_of_each
 
 from effactor.errors import MessageDropped
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel, simulate
+from effactor.interpreters import KafkaBroker, MemoryBroker, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription
 
@@ -106,18 +106,18 @@ steps = st.tuples(
 @pytest.mark.search
 @pytest.mark.parametrize("way", ["group_by", "twice", "through", "topics and group_by"])
 @settings(max_examples=scaled(2))
-@given(st.lists(steps, min_size=3, max_size=6), st.booleans())
+@given(st.lists(steps, min_size=3, max_size=6))
 def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_once(
-    way: str, steps: list[Any], is_redis: bool
+    way: str, steps: list[Any]
 ) -> None:
     views: list[View] = []
     closed: list[Any] = []
 
     async def body() -> Any:
-        memory, model = MemoryBroker(), RedisModel()
+        memory = MemoryBroker()
 
         def site() -> Site:
-            return Site(RedisBroker(model) if is_redis else memory, closed, way)
+            return Site(memory, closed, way)
 
         sender, workers = site(), [site()]
         await workers[0].app.start()

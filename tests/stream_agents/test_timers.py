@@ -17,22 +17,25 @@ from zoneinfo import ZoneInfo
 import pytest
 from worlds import in_one_world
 
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel, simulate
+from effactor.interpreters import MemoryBroker, simulate
 from effactor.stream_agents import App
 
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from kafka_node import KafkaAddress
     from worlds import World
 
 
 @in_one_world
-@pytest.mark.parametrize(("kind", "interval"), [("memory", 1), ("memory", 100), ("redis", 1)])
-async def test_only_the_leader_calls_until_it_stops(world: World, kind: str, interval: int) -> None:
-    memory, model, calls, tasks = MemoryBroker(), RedisModel(), list[int](), list[int]()
+@pytest.mark.parametrize("interval", [1, 100])
+async def test_only_the_leader_calls_until_it_stops(world: World, interval: int) -> None:
+    memory = MemoryBroker()
+    calls: list[int] = []
+    tasks: list[int] = []
 
     def worker(number: int) -> App:
-        app = App("bank", broker=memory if kind == "memory" else RedisBroker(model))
+        app = App("bank", broker=memory)
 
         @app.timer(interval, on_leader=True)
         async def tick() -> None:
@@ -124,11 +127,9 @@ asyncio.run(app.serve(lambda _: None))
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("kind", ["Redis", "Kafka"])
 def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
-    kind: str, request: pytest.FixtureRequest, tmp_path: Path
+    kafka_server: KafkaAddress, tmp_path: Path
 ) -> None:
-    server: Any = request.getfixturevalue(f"{kind.lower()}_server")
     path, name = tmp_path / "calls", f"app-{uuid4().hex}"
 
     def leader(but: int | None = None) -> int:
@@ -139,8 +140,7 @@ def test_another_worker_takes_over_from_a_leader_that_pauses_or_is_killed(
         return int(last[0])
 
     with ExitStack() as stack:
-        address = server.url if kind == "Redis" else server.address
-        command = [sys.executable, "-c", WORKER, f"{kind}Broker", address, name, str(path)]
+        command = [sys.executable, "-c", WORKER, kafka_server.address, name, str(path)]
         workers = [stack.enter_context(subprocess.Popen([*command, str(n)])) for n in range(2)]
         for worker in workers:
             stack.callback(worker.kill)

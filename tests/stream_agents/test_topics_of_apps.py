@@ -12,12 +12,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from redis_servers import VirtualTime, new_prefix
 from worlds import FakeClockLoop
 
 from effactor import ActorSystem
 from effactor.errors import AskTimeout, Unencodable
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamAgent, StreamT
 from effactor.topics import Subscription, topic
@@ -31,24 +30,14 @@ Connect = Callable[..., "Broker"]
 Run = Callable[[Callable[[Connect], Any]], Any]
 
 
-@pytest.fixture(
-    params=[
-        "memory",
-        pytest.param("model", marks=pytest.mark.campaign),
-        pytest.param("redis", marks=pytest.mark.process),
-    ]
-)
-def run(request: pytest.FixtureRequest) -> Run:
+@pytest.fixture
+def run() -> Run:
     """Run a scenario by a virtual clock. It gets a function that returns a process's broker."""
-    real: Any = request.getfixturevalue("redis_server") if request.param == "redis" else None
 
     async def body(scenario: Callable[[Connect], Any]) -> Any:
-        server, prefix = RedisModel() if real is None else VirtualTime(real), new_prefix()
         memory: list[MemoryBroker] = []
 
         def connect(**options: Any) -> Broker:
-            if request.param != "memory":
-                return RedisBroker(server, prefix=prefix, **options)
             memory.append(MemoryBroker(**options))
             return memory[0]
 
@@ -443,27 +432,3 @@ def test_a_group_with_another_number_of_partitions_hides_no_events_from_the_firs
         return sorted(heard)
 
     assert run(scenario) == list(range(8))
-
-
-@pytest.mark.campaign
-@pytest.mark.parametrize("restorer", ["worker", "sender"])
-def test_an_agent_gets_what_was_sent_after_the_server_lost_its_group(restorer: str) -> None:
-    async def scenario() -> list[list[int]]:
-        server = RedisModel()
-        connect = partial(RedisBroker, server, capacity=10)
-        app, heard = reading(connect(), "works")
-        async with app, App("old", broker=connect()) as old, asyncio.timeout(200):
-            await old.topic("orders").send(value=0)
-            await asyncio.sleep(1)
-            server.do([b"DEL", b"effactor:topic:orders", b"effactor:topic:orders:0"])
-            async with App("new", broker=connect()) as new:  # which knows no group
-                await new.topic("orders").send(value=1)
-            if restorer == "worker":
-                await asyncio.sleep(60)
-            for value in range(2, 30):
-                await old.topic("orders").send(value=value)
-            await asyncio.sleep(60)
-        return heard
-
-    with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
-        assert runner.run(scenario()) == [list(range(30))]

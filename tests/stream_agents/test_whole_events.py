@@ -11,7 +11,7 @@ import pytest
 from worlds import in_one_world
 
 from effactor.errors import Unencodable
-from effactor.interpreters import MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT, tumbling
 
 if TYPE_CHECKING:
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 Connect: TypeAlias = "Callable[[], Broker]"
 
 
-@pytest.fixture(params=["memory", "redis"])
-def connect(request: pytest.FixtureRequest) -> Connect:
+@pytest.fixture
+def connect() -> Connect:
     """Return a function that returns the broker for one more worker."""
-    memory, model = MemoryBroker(encode=True), RedisModel()
-    return lambda: memory if request.param == "memory" else RedisBroker(model)
+    memory = MemoryBroker(encode=True)
+    return lambda: memory
 
 
 def hearing(app: App, name: str = "out") -> tuple[Any, list[Any]]:

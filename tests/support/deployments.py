@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from waiting import eventually
 from worlds import ONE_OF_EACH
 
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App
 
 if TYPE_CHECKING:
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
 Scenario: TypeAlias = "Callable[[Deployment], Awaitable[None]]"
 Deploy: TypeAlias = "Callable[[Scenario], None]"
 
-_SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+_SERVERS: Final = {"kafka": "kafka_server"}
 _LIVE, _SIMULATED = ONE_OF_EACH
 
 
@@ -69,11 +68,10 @@ async def reason_for_end(app: App) -> str:
 
 
 def brokers(*names: str) -> list[ParameterSet]:
-    """Return the parameters for `deploy`: memory and the model of Redis, and the named servers."""
+    """Return the parameters for `deploy`: memory, and the named servers."""
     return [
         pytest.param((_LIVE, "memory"), id="memory"),
         pytest.param((_SIMULATED, "memory"), id="simulated"),
-        pytest.param((_SIMULATED, "redis-model"), id="redis-model", marks=pytest.mark.process),
         *(pytest.param((_LIVE, name), id=name, marks=pytest.mark.process) for name in names),
     ]
 
@@ -85,13 +83,11 @@ def deploy(request: pytest.FixtureRequest) -> Deploy:
 
     async def run(scenario: Scenario, _system: object = None) -> None:
         memory = MemoryBroker()
-        redis = VirtualTime(server) if name == "redis" else RedisModel()
-        prefix = new_prefix()
 
         def connect() -> Broker:
             if name == "kafka":
                 return KafkaBroker(server.address)
-            return memory if name == "memory" else RedisBroker(redis, prefix=prefix)
+            return memory
 
         await Deployment(connect, is_kafka=name == "kafka").run(scenario)
 

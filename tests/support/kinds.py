@@ -28,7 +28,7 @@ SERVERS: Final = {
 FOLDERS_OF_PARTS: Final = {
     "sql": ("tests/cli", "tests/durable", "tests/durable_agents", "tests/storage"),
     "streams": (
-        *("tests/brokers", "tests/remote", "tests/stream_agents", "tests/streams"),
+        *("tests/brokers", "tests/redis_mailboxes", "tests/stream_agents", "tests/streams"),
         "tests/topics",
     ),
     "hosts": ("tests/hosts",),
@@ -57,19 +57,6 @@ def _needs_another_process(item: pytest.Item) -> bool:
         return not SERVERS.isdisjoint(item.fixturenames)
     # It is a block of a page. Guides run commands, and use the group `libraries`.
     return item.path != item.config.rootpath / "README.md"
-
-
-def _tests_the_broker_on_redis(item: pytest.Item) -> bool:
-    """Tell whether it tests `RedisBroker`. Of that, the gate tests only the mailboxes."""
-    if "mailbox" in item.nodeid:
-        return False
-    if item.path.parent.name == "remote":
-        return True
-    if item.path.parent.name not in {"brokers", "stream_agents", "middleware"}:
-        return False
-    _, _, parameters = item.name.lower().removesuffix("]").partition("[")
-    is_case_of_redis = not {"redis", "model"}.isdisjoint(parameters.split("-"))
-    return is_case_of_redis or item.path.name.startswith("test_redis")
 
 
 def _may_draw_other_cases(item: pytest.Item) -> bool:
@@ -140,8 +127,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
-        if _tests_the_broker_on_redis(item):
-            item.add_marker(pytest.mark.campaign)
     part = config.getoption("part")
     if part is not None:
         if config.option.markexpr == "not campaign":  # the default, of pyproject.toml

@@ -1,50 +1,24 @@
-"""A private redis-server for tests, a proxy that can fail, and how a server fits a virtual clock.
+"""A private redis-server for tests, and a proxy that can fail.
 
 The root conftest.py loads the fixtures. `make test` leaves out the tests that use them.
 """
 
 from __future__ import annotations
 
-import asyncio
 import select
 import socket
 import subprocess
 import threading
 from contextlib import suppress
 from dataclasses import dataclass
-from hashlib import sha1
-from itertools import count
-from typing import TYPE_CHECKING, Any, Final, Literal, cast
+from typing import TYPE_CHECKING, Final, Literal
 
 import pytest
 from waiting import block_until
 
-from effactor_interpreters.brokers.redis.client import RedisClient, redis_clients
-from effactor_interpreters.brokers.redis.script import SCRIPT
-
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator
     from pathlib import Path
-
-
-_CLOCK: Final = """
--- The time is that of the caller, also for how long the first pending entry of a group is idle.
-local function timed_call(name, ...)
-  if name == 'TIME' then return {KEYS[1], KEYS[2]} end
-  local result, with = redis.call(name, ...), {...}
-  local now = KEYS[1] * 1000 + math.floor(KEYS[2] / 1000)
-  if name == 'XPENDING' and result[1] then
-    result[1][3] = now - redis.call('HGET', 'delivered', with[1] .. with[2])
-  elseif name == 'XCLAIM' or name == 'XAUTOCLAIM' then
-    redis.call('HSET', 'delivered', with[1] .. with[2], now)
-  elseif name == 'XREADGROUP' and result then
-    redis.call('HSET', 'delivered', with[7] .. with[2], now)
-  end
-  return result
-end
-"""
-_SCRIPT: Final = _CLOCK + SCRIPT.replace("redis.call", "timed_call")
-_SHA: Final = sha1(_SCRIPT.encode(), usedforsecurity=False).hexdigest()
 
 
 def free_port() -> int:
@@ -208,86 +182,6 @@ class Proxy:
                     elif link.loses == "nothing" or (link.loses == "replies" and source is near):
                         destination.sendall(data)
         self._links.discard(link)
-
-
-class VirtualTime:
-    """Connects to a real server, and lets its script use the virtual clock of the event loop.
-
-    The clock jumps to the next timer only if the server has nothing more for this process.
-    """
-
-    def __init__(self, server: RedisServer, options: str = "") -> None:
-        self._server = server
-        self._connect, _ = redis_clients("VirtualTime", f"unix://{server.path}{options}")
-        self.awaited = 0  # replies that the server is about to send
-        self.connections = 0  # that were made, or tried
-        self.loop = cast("Any", asyncio.get_running_loop())  # a `FakeClockLoop`
-        self.loop.wait_for_others = self._wait
-
-    def _wait(self) -> None:
-        """Wait until all replies are there."""
-        selector = self.loop._selector
-        if not self.awaited and self._server.is_up:
-            # A blocked XREAD gets its entries with the last reply or after it. When the server has
-            # answered a PING, it has sent them.
-            self._server.do("PING")
-        self.loop._process_events(selector.select(None if self.awaited else 0))
-
-    def new_client(self) -> VirtualClient:
-        client: Any = self._connect()
-        return VirtualClient(self, client)
-
-
-class VirtualClient:
-    """A connection that counts the outstanding replies, and sends the virtual time."""
-
-    def __init__(self, time: VirtualTime, client: RedisClient) -> None:
-        self._time = time
-        self._client = client
-        self._awaited = 0
-
-    def _await(self, replies: int) -> None:
-        self._awaited += replies
-        self._time.awaited += replies
-
-    async def connect(self) -> None:
-        self._time.connections += 1
-        self._await(1)
-        try:
-            await self._client.connect()
-        finally:
-            self._await(-1)
-
-    async def send(self, commands: Sequence[tuple[Any, ...]]) -> None:
-        answered_at_once = [command for command in commands if command[0] != "XREAD"]
-        self._await(len(answered_at_once))
-        await self._client.send([self._with_time(command) for command in commands])
-
-    def _with_time(self, command: tuple[Any, ...]) -> tuple[Any, ...]:
-        if command[0] == "SCRIPT":
-            return "SCRIPT", "LOAD", _SCRIPT
-        if command[0] == "EVALSHA":
-            now = divmod(round(self._time.loop.time() * 1_000_000), 1_000_000)
-            return "EVALSHA", _SHA, 2, *now, *command[3:]
-        return command
-
-    async def receive(self) -> Any:
-        reply = await self._client.receive()
-        if self._awaited:  # XREAD is not counted, and has a connection of its own
-            self._await(-1)
-        return reply
-
-    async def close(self) -> None:
-        self._await(-self._awaited)
-        await self._client.close()
-
-
-_prefixes: Final = count()
-
-
-def new_prefix() -> str:
-    """Return a prefix for keys that no other test uses."""
-    return f"test-{next(_prefixes)}:"
 
 
 @pytest.fixture(scope="session")

@@ -283,7 +283,7 @@ def _address(ref: ActorRef[Any]) -> str:
     if not ref.path.startswith(ROOT) and "://" not in ref.path:
         raise ValueError(
             f"{ref.path} would name another actor in another process; send the ref of a virtual "
-            'actor, or one with an address such as ActorRef.at("redis://host/shop/cart")'
+            'actor, or one with an address such as ActorRef.at("redis://host/cart")'
         )
     return ref.path
 

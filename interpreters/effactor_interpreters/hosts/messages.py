@@ -19,8 +19,8 @@ from effactor.errors import AskLost
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
-from effactor_interpreters.remote.cells import RemoteCell
 from effactor_interpreters.runtime.actors.finding import missing
+from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.streamed_reply import produce
 from effactor_interpreters.runtime.lifecycle import stop_requests
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
@@ -102,7 +102,7 @@ def _forwarded(
     options = envelope.options or SendOptions()
     return ForwardedEnvelope(
         kind=envelope.kind,
-        chosen_id=envelope.id if envelope.is_from_server else options.id,
+        chosen_id=options.id,
         correlation_id=envelope.correlation_id,
         id=envelope.id,
         headers=envelope.outgoing_headers(),

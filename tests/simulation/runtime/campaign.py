@@ -22,8 +22,6 @@ from simulation.runtime import (
     lives,
     mailboxes,
     overlap,
-    redis,
-    remote,
     stream_agents,
     streamed_replies,
     together,
@@ -46,11 +44,9 @@ SCENARIOS: tuple[Scenario, ...] = (
     *together.SCENARIOS,
     *topics.SCENARIOS,
     *stream_agents.SCENARIOS,
-    *redis.SCENARIOS,
-    *remote.SCENARIOS,
 )
 
-CONDITIONS = streamed_replies.CONDITIONS | topics.CONDITIONS | redis.CONDITIONS | remote.CONDITIONS
+CONDITIONS = streamed_replies.CONDITIONS | topics.CONDITIONS
 
 MAX_DELAY = 100
 """Reaches the timeouts and leases of all scenarios."""

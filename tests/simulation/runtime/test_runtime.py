@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from effort import SEED, scaled
-from simulation.runtime import cluster, redis, remote, stream_agents, topics
+from simulation.runtime import stream_agents, topics
 from simulation.runtime.campaign import SCENARIOS, Scenario, campaign, with_workload
 from simulation.runtime.play import Play
 
@@ -22,7 +22,7 @@ from effactor.interpreters import Simulation, replay, simulate
 SCHEDULES = scaled(20)  # two workloads
 MORE: dict[Scenario, int] = {
     scenario: scaled(100) // len(group) + 1
-    for group in (topics.SCENARIOS, stream_agents.SCENARIOS, redis.SCENARIOS + remote.SCENARIOS)
+    for group in (topics.SCENARIOS, stream_agents.SCENARIOS)
     for scenario in group
 }
 
@@ -98,19 +98,11 @@ MET: dict[str, tuple[str, ...]] = {
     ),
     "joins_of_topics": ("inner join", "left join", "outer join"),
     "events_on_their_way": ("group_by", "through", "RuntimeError"),
-    "processes_in_trouble": ("handled again", "a start without an answer", *cluster.STRIKES),
-    "processes_in_calm": ("lost command", "lost reply"),
-    "asks_between_processes": ("AskLost", "ActorStopped", "AskTimeout", *remote.ALL_STRIKES),
-    "mailboxes_of_processes": ("handled again", "AskLost", "MailboxFull", *remote.ALL_STRIKES),
-    "virtual_actors_of_processes": ("started elsewhere", "AskLost", *remote.ALL_STRIKES),
 }
 
 
-MARKS: dict[Scenario, pytest.MarkDecorator] = dict.fromkeys(
-    (*redis.SCENARIOS, *remote.SCENARIOS), pytest.mark.campaign
-)
 each = pytest.mark.parametrize(
-    "scenario", [pytest.param(one, id=one.__name__, marks=MARKS.get(one, ())) for one in SCENARIOS]
+    "scenario", [pytest.param(one, id=one.__name__) for one in SCENARIOS]
 )
 
 

@@ -6,8 +6,7 @@ has ended, and then go, in order, to the next incarnation. So there is never mor
 time, and no message is lost between two.
 
 `Activation` is one virtual actor, through all its incarnations. `Activations` is the part of a
-system that has them all. If other processes share the actors, an actor that is not active here is
-reached through a proxy, which finds its process, or claims it and calls `Activation.start`.
+system that has them all.
 """
 
 from __future__ import annotations
@@ -24,12 +23,11 @@ from effactor.actors._mailbox_order import FifoInbox, Full
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._virtual import ROOT, Address, VirtualId, kind_of, name_of
-from effactor.errors import ActiveElsewhere, ActorStopped
+from effactor.errors import ActorStopped
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 from effactor_interpreters.runtime.actors.spawning import create
-from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
 from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
@@ -47,7 +45,6 @@ from effactor_interpreters.runtime.state.replies import (
     Callback,
     handler_failed,
     redirect,
-    settle,
 )
 from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
@@ -95,18 +92,12 @@ class Activation:
         """Return the present incarnation; if there was none yet, make the first.
 
         It may be stopping: then it passes on what it is sent. What the constructor raises is
-        raised. If the actor may run in another process, the result is a proxy for it.
+        raised.
         """
         activations = self._activations
-        if self.name in activations.active:
-            return self.cell
-        if activations.make_proxy is None:
+        if self.name not in activations.active:
             self.begin()
             activations.active[self.name] = self
-        else:
-            check_outside(activations.system, "cannot start new actors")
-            # Callers only send to it, which a proxy does like any other cell.
-            self.cell = cast("ConfiguredCell", activations.make_proxy(self))
         return self.cell
 
     def begin(self) -> None:
@@ -123,17 +114,12 @@ class Activation:
         pending = self._take_pending()
         self._first_pending = pending[0] if pending else None
         for envelope in pending:
-            forward(cell, envelope)
+            _forward(cell, envelope)
 
     def _take_pending(self) -> list[MessageEnvelope]:
         pending = self._pending
         self._pending = []
         return pending
-
-    @property
-    def _is_last_incarnation(self) -> bool:
-        """Whether no other can follow: the system shuts down, and no other process takes over."""
-        return self._activations.system.closing and self._activations.make_proxy is None
 
     def _ended(self, _result: object) -> None:
         """Learn that the incarnation has ended; make the next one if messages wait for it."""
@@ -144,7 +130,7 @@ class Activation:
             self._handlers_timer = None
         activations.ended(self)
         pending = self._pending
-        if not pending or not self._stopped_cleanly or self._is_last_incarnation:
+        if not pending or not self._stopped_cleanly or activations.system.closing:
             # After a crash, the messages that wait are lost like those in the mailbox.
             self._deactivate(cell.refuse)
             return
@@ -152,18 +138,13 @@ class Activation:
             self._futile_starts += 1
         else:
             self._futile_starts = 0
-        make_proxy = activations.make_proxy
         if self._futile_starts >= _MAX_FUTILE_STARTS:
             self._deactivate(self._refuse_after_futile_starts)
-        elif make_proxy is not None:
-            self._deactivate(lambda envelope: forward(make_proxy(self), envelope))
         else:
-            self.start([])
+            self._begin_again()
 
-    def start(self, messages: list[MessageEnvelope]) -> None:
-        """Make an incarnation for the messages that wait and for these, or let them fail."""
-        self._activations.active[self.name] = self
-        self._pending += messages
+    def _begin_again(self) -> None:
+        """Make an incarnation for the messages that wait, or let them fail."""
         try:
             self.begin()
         except FATAL:
@@ -195,7 +176,7 @@ class Activation:
         message, reply = unpack_item(item)
         if message is START:
             return True  # it stops before it began
-        if isinstance(message, SystemMessage) or cell.state == STOPPED or self._is_last_incarnation:
+        if isinstance(message, SystemMessage) or cell.state == STOPPED or cell.system.closing:
             return False  # there will be no next one
         if reply is not None and reply.done():
             return True
@@ -250,10 +231,6 @@ class Activation:
             if envelope.reply is None or not envelope.reply.done()
         ]
 
-    def is_owner(self) -> bool:
-        """Tell whether no other process may have started the actor meanwhile."""
-        return self._activations.store is None or self._activations.store.holds(self.name.key)
-
     @coroutine
     def arriving(self) -> Steps[None]:
         """Put its name into the store, before `on_started`."""
@@ -261,13 +238,13 @@ class Activation:
         if store is not None:
             try:
                 yield from self.cell.finish(store.put(self.name.key))
-            except (*FATAL, ActiveElsewhere):
+            except FATAL:
                 raise
             except BaseException as error:
                 is_killed = isinstance(error, CancelledError) and self.cell.killed is not None
-                if is_killed or store.is_exclusive:
+                if is_killed:
                     raise
-                self._log("put", "the actor starts anyway, and no other process can find it", error)
+                self._log("put", "the actor starts anyway, and the store does not list it", error)
 
     def failed(self, error: BaseException) -> None:
         """Keep the exception of its `on_started`, for the callers that wait for the actor."""
@@ -280,10 +257,7 @@ class Activation:
         self._log_lost_tells()
         self._stopped_cleanly = True
         store = self._activations.store
-        # If another process got the actor now, later messages would overtake those that wait here.
-        is_shared = self._activations.make_proxy is not None
-        keeps_claim = is_shared and bool(self._pending) and not self.cell.system.closing
-        if store is not None and not keeps_claim:
+        if store is not None:
             try:
                 yield from self.cell.finish(store.delete(self.name.key))
             except FATAL:
@@ -298,24 +272,14 @@ class Activation:
     # ------------------------------------------------------------ failures
 
     def _fail(self, envelope: MessageEnvelope) -> None:
-        """Fail a message because the actor did not start; or forward it, if it runs elsewhere."""
+        """Fail a message because the actor did not start."""
         message = envelope.message
         reply = envelope.reply
         error = self._failure
         assert error is not None
-        if isinstance(error, ActiveElsewhere):
-            try:
-                forward(self._activations.proxy_for(error.address), envelope)
-            except Exception as refused:  # its broker does not reach that process, say
-                if reply is None:
-                    self.cell.system.dead_letter(message, error.address, str(refused), UNDELIVERED)
-                else:
-                    handler_failed(reply, refused)
-            return
         if reply is not None:
             handler_failed(reply, as_raised(self.cell, message, error))
             return
-        settle(envelope.remote_delivery)
         self._lost_tells += 1
         reason = f"failed to start: {quoted(error)}"
         self.cell.system.dead_letter(message, self.cell.full_path, reason)
@@ -331,9 +295,9 @@ class Activation:
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
 
 
-def forward(cell: Cell, envelope: MessageEnvelope) -> None:
-    """Give an incarnation, or the proxy of one, a message that another one has refused."""
-    reply = envelope.remote_delivery if envelope.reply is None else envelope.reply
+def _forward(cell: Cell, envelope: MessageEnvelope) -> None:
+    """Give an incarnation a message that an earlier one has refused."""
+    reply = envelope.reply
     envelope.cell = cell
     envelope.handled_by = cell
     envelope.full = None
@@ -342,17 +306,12 @@ def forward(cell: Cell, envelope: MessageEnvelope) -> None:
             return
         redirect(reply, cell)
     cell.accept(envelope)  # not through the world, because it has arrived already
-    if envelope.reply is not None or cell.is_elsewhere:
-        return
-    # What is left is a tell to this process, which may have found the mailbox full.
-    envelope.remote_delivery = None
     queue = cell.queue
-    if envelope.full is None or queue is None:
-        settle(reply)
-    elif envelope.full is Full.WAIT:
-        queue.blocked.append(BlockedSender(envelope, reply or _absent_sender(envelope)))
-    elif reply is not None:
-        reply.set_exception(queue.full_error(envelope))
+    if reply is not None or envelope.full is None or queue is None:
+        return
+    # What is left is a tell that has found the mailbox full.
+    if envelope.full is Full.WAIT:
+        queue.blocked.append(BlockedSender(envelope, _absent_sender(envelope)))
     else:
         cell.system.dead_letter(envelope.message, cell.full_path, str(queue.full_error(envelope)))
 
@@ -375,10 +334,8 @@ def activations_of(system: System) -> Activations:
 class Activations(Part):
     """The active virtual actors of one system. Its registry, if it has one, gives the settings."""
 
-    def __init__(self, system: System, proxy_for: Callable[[str], Cell]) -> None:
-        """Begin; *proxy_for* returns a cell that sends to an address in another process."""
+    def __init__(self, system: System) -> None:
         self.system: System = system
-        self.proxy_for: Callable[[str], Cell] = proxy_for
         self.registry: object = None  # the `VirtualActorRegistry`, if the user has made one
         self.store: RegistryStore | None = None
         self.idle: AfterIdle | None = None  # the stop policy of classes that have none
@@ -386,8 +343,6 @@ class Activations(Part):
         self.callbacks: dict[object, Callable[[VirtualId], object]] = {}  # of `on_deactivate`
         self.kinds: dict[str, Kind] = {}  # by what paths call them
         self.factories: dict[Kind, Callable[[], Actor[Any]]] = {}
-        # If other processes have the same actors: makes the cell for one that is not active here.
-        self.make_proxy: Callable[[Activation], Cell] | None = None
 
     def register_class(self, where: str, cls: Kind, factory: Callable[[], Actor[Any]]) -> Kind:
         """Return the class to use for *cls*: itself, or a subclass in `actors=` with its name."""
@@ -434,15 +389,11 @@ class Activations(Part):
 
     @override
     def resolve(self, ref: ActorRef[Any]) -> Cell | None:
+        """Return the virtual actor of a ref, started if need be; None if its class is not known."""
         if not ref.path.startswith(ROOT):
             return None
-        return self.at(ref.path, binding_of(ref))
-
-    def at(self, path: str, bound: object = None) -> Cell | None:
-        """Return the actor of a path, started if need be; None if its class is not known.
-
-        *bound* is the binding of the ref that has the path.
-        """
+        path = ref.path
+        bound = binding_of(ref)
         if type(bound) is Address:
             return self.activation_for("virtual", bound.cls, VirtualId.at(path).id, {}).running()
         try:

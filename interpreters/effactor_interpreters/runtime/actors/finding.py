@@ -34,14 +34,14 @@ _NO_ASK: Final = object()
 
 
 def ref_at(system: System, path: str) -> ActorRef[Any]:
-    """Find a living actor by its path, with or without the system's name in front.
+    """Find a living actor by its path, with or without the system's name, or by an address.
 
     Raises:
         ActorNotFound: If there is none.
     """
     if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"get_actor: path must be a string, got {quoted(path)}")
-    cell = system.at(path)
+    cell = system.find(ActorRef.at(path)) if "://" in path else system.at(path)
     if cell is None:
         raise ActorNotFound(path, nearest(system, path))
     return cell.ref

@@ -19,7 +19,7 @@ def scope_of(envelope: MessageEnvelope, cell: Cell) -> KeyScope | None:
     if envelope.scope is not None:
         return envelope.scope
     options = envelope.options
-    if options is None or not (options.id or envelope.is_from_server):
+    if options is None or not options.id:
         return None
     records = envelope.checkpoints
     digest = partial(digest_for, cell) if records is None else records.digest

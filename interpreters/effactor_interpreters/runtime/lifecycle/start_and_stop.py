@@ -38,9 +38,6 @@ _OBJECT_NEW: Final[object] = object.__new__
 
 def run_last_hook(cell: Cell, name: str, *args: object) -> Steps[None]:
     """Run a hook of an instance that ends; what it raises is logged, and changes nothing."""
-    activation = activation_of(cell)
-    if activation is not None and not activation.is_owner():
-        return  # it would save its state over that of the next instance
     try:
         hook = getattr(cell.actor, name)
         yield from cell.finish(hook(*args))
@@ -76,11 +73,12 @@ def start(cell: Cell, _start: object) -> Steps[None]:
     try:
         if activation is not None:
             yield from activation.arriving()
+        if cell.own_router is not None:
+            yield from cell.own_router.begin()
+        # After the workers of a pool have started, because they know the types of its messages.
         inbox = inbox_at_server(cell)
         if inbox is not None:
             yield from cell.finish(inbox.connect())
-        if cell.own_router is not None:
-            yield from cell.own_router.begin()
         yield from restore(cell)
         for middleware in middlewares_of(cell):
             yield from cell.finish(middleware.on_started(cell.ref))

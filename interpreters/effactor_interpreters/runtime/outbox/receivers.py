@@ -26,6 +26,7 @@ from effactor_interpreters.runtime.actors.finding import no_actor_error, receive
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
+from effactor_interpreters.runtime.state.mailbox import stores_messages
 from effactor_interpreters.runtime.topics.part import topics_of
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.storage.outbox import NewEntry
@@ -72,8 +73,8 @@ class Need(NamedTuple):
     """What a process must have to deliver an entry.
 
     Attributes:
-        kind: What the name is of: the path of a spawned actor, the address of one in another
-            process, a class of virtual actors, a topic, or a program.
+        kind: What the name is of: the path of a spawned actor, the address of a mailbox on
+            Redis, a class of virtual actors, a topic, or a program.
         class_name: Helps a process that has not met the name yet. It is the class of the virtual
             actors, or a class whose module has the topic; or empty.
     """
@@ -91,7 +92,7 @@ class Need(NamedTuple):
         """Say how a process meets the need."""
         return {
             "actor": f"spawn the actor {self.name}",
-            "address": f"give the system a broker that reaches {self.name}",
+            "address": f"let the system reach the server of {self.name}",
             "virtual": f"name the class of the virtual actors {self.name} in actors=",
             "topic": f"subscribe or publish to the topic {self.name}",
             "program": f"enter a Durable with the program {self.name}",
@@ -193,7 +194,7 @@ class Receivers:
                 cell = self._system.cells.get(need.name)
                 return cell is not None and cell.is_alive
             case "address":
-                return topics_of(self._system).remote is not None
+                return True
             case "virtual":
                 return self._learn_class(need)
             case "topic":
@@ -237,7 +238,7 @@ class Receivers:
     # ------------------------------------------------------------ sending entries
 
     async def send(self, need: Need, body: str) -> None:
-        """Return when a message is handled, a broker has it, or a run is stored; else raise."""
+        """Return when a message is handled, a server has it, or a run is stored; else raise."""
         parts = encoding_of(self._system).values.loads(body)
         if need.kind == "program":
             starter = self._starter(need.name)
@@ -273,6 +274,9 @@ class Receivers:
         cell = receiver(system, ref)
         if cell is None:
             raise no_actor_error(system, ref, message)
+        if stores_messages(cell):
+            await cell.tell(message, options)
+            return
         try:
             # A mailbox dies with the process, so the entry must stay until its handler has ended.
             await cell.ask_nowait(message, math.inf, options)

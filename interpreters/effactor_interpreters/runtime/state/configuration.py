@@ -142,10 +142,6 @@ class VirtualLife(Protocol):
     def forget_canceled_asks(self) -> None:
         """Forget the asks for the next incarnation whose senders have left."""
 
-    def is_owner(self) -> bool:
-        """Tell whether no other process may have started the actor meanwhile."""
-        ...
-
     def arriving(self) -> Steps[None]:
         """Register the actor, before `on_started`."""
         ...

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import replace
 from datetime import timedelta
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeAlias, final
@@ -134,7 +133,6 @@ class MessageEnvelope:
 
     # For other processes.
     remote_delivery: Future[None] | None = None  # done when a mailbox in another process has it
-    is_from_server: bool = False  # whether it comes from a mailbox at a server
     may_wait: bool = True  # whether it may wait for room in another process
     call: int = 0  # the number of the call that has brought it over the link to a host
     has_span: bool = False  # whether another process has made the span of its handling
@@ -241,16 +239,6 @@ class MessageEnvelope:
             chosen = None if self.options is None else self.options.id
             self._id = chosen or self.cell.system.world.identity()
         return self._id
-
-    def mark_from_server(self, stored_id: str, lease: int) -> None:
-        """Take the id and the number of the lease with which it came back from a server."""
-        self.is_from_server = True
-        options = self.options
-        if options is None:
-            self.options = SendOptions(headers={"lease": lease})
-        else:
-            self.options = replace(options, headers={**options.headers, "lease": lease})
-        self._id = self.options.id or stored_id
 
     @property
     def correlation_id(self) -> str:

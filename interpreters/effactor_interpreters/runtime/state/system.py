@@ -356,8 +356,10 @@ class System:
         """Find the living actor that a ref of any origin names."""
         cell = self.cells.get(ref.path)
         if cell is None:
-            is_address = not ref.path.startswith("/")  # such as redis://host/shop/till
-            return self.parts.resolve(ref) if is_address else None
+            if ref.path.startswith("/"):
+                return None
+            # It is an address, such as redis://host/key. A host has a part that sends it home.
+            return self.parts.resolve(ref) or self.world.redis_clients(self).resolve(ref)
         return cell if ref.incarnation in {None, cell.ref.incarnation} else None
 
     def at(self, path: str) -> Cell | None:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.engine_interface import Hosts, RunningHost
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.parts import Part
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.runtime.state.system import System
@@ -177,6 +178,10 @@ class World(Protocol):
 
     def database(self, path: str) -> Database:
         """Open the store of this path."""
+        ...
+
+    def redis_clients(self, system: System) -> Part:
+        """Return the part through which a system reaches mailboxes on Redis; attach it once."""
         ...
 
     def cores(self) -> int:

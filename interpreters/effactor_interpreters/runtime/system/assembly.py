@@ -68,7 +68,7 @@ def attach_standard_parts(
     parts.attach(Stores(system.world, store))
     outbox = Couriers(system)
     parts.attach(PersistentActors(outbox))
-    topics = parts.attach(Topics(system, broker))
+    parts.attach(Topics(system, broker))
     parts.attach(Dispatchers(dispatchers))
-    parts.attach(Activations(system, topics.proxy))
+    parts.attach(Activations(system))
     parts.attach(outbox)  # it finishes first, while the store and the broker are open

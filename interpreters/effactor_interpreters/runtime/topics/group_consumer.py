@@ -23,7 +23,7 @@ from effactor_interpreters.runtime.state.replies import settle
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.topics._broker import Batch, Broker
+    from effactor.topics._broker import Batch
     from effactor.topics._topic import Subscription, Topic
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.actors.actor_cell import ActorCell
@@ -46,9 +46,7 @@ class ConsumerOwner(Protocol):
 
     consumer_tasks: set[asyncio.Task[None]]  # the shutdown waits for them
 
-    def join(
-        self, subscription: Subscription[Any], wake: Callable[[], None], broker: Broker | None
-    ) -> Deliveries:
+    def join(self, subscription: Subscription[Any], wake: Callable[[], None]) -> Deliveries:
         """Become a member of a consumer group."""
         ...
 
@@ -59,14 +57,8 @@ class ConsumerOwner(Protocol):
 class GroupConsumer:
     """The membership of one actor in one consumer group."""
 
-    def __init__(
-        self,
-        owner: ConsumerOwner,
-        subscription: Subscription[Any],
-        cell: Cell,
-        broker: Broker | None = None,
-    ) -> None:
-        """Join the group, at *broker* or else at that of the system."""
+    def __init__(self, owner: ConsumerOwner, subscription: Subscription[Any], cell: Cell) -> None:
+        """Join the group."""
         self._owner = owner
         self._subscription = subscription
         self._cell = cell
@@ -74,7 +66,7 @@ class GroupConsumer:
         self._idle: list[asyncio.Future[None]] = []  # one for each task that has found no batch
         lease = to_seconds(subscription.lease)
         at_broker = replace(subscription, lease=lease + ACKNOWLEDGE_INTERVAL)
-        self._member = owner.join(at_broker, self._wake, broker)
+        self._member = owner.join(at_broker, self._wake)
         name = f"{subscription.group} of {cell.full_path}"
         # With empty contexts: the tasks outlive the message that the actor may be handling now.
         self._tasks: set[asyncio.Task[None]] = {

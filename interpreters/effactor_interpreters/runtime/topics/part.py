@@ -9,15 +9,13 @@ from typing_extensions import override
 
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
-from effactor.programs._operation import remote_address
-from effactor.topics._broker import Broker
+from effactor.topics._broker import Broker, check_not_redis
 from effactor.topics._topic import Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.topics.message_loops import BufferSource, GroupSource, Messages
 from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
@@ -46,7 +44,8 @@ class Topics(Part):
         if isinstance(broker, type):
             hint = f"; write {broker.__name__}()"
         elif isinstance(broker, str):
-            hint = "; write RedisBroker(url)"
+            check_not_redis("ActorSystem", broker)
+            hint = "; write KafkaBroker(url)"
         check_type("ActorSystem", "broker", broker, Broker | None, "a Broker", hint)
         self.subscriptions: Subscriptions | None = None
         self._system = system
@@ -67,7 +66,7 @@ class Topics(Part):
     @override
     def bound(self) -> None:
         if self._given_broker is not None:
-            self.connect()  # from now on other processes reach the system
+            self.connect()
 
     @override
     async def start(self) -> None:
@@ -96,34 +95,6 @@ class Topics(Part):
         """Subscribe an actor to topics and subscriptions; anything else is a TypeError."""
         for wanted in topics:
             topics_of(self._system).subscribe(subscription_of("subscriptions", wanted), cell)
-
-    @override
-    def resolve(self, ref: ActorRef[Any]) -> Cell | None:
-        """Return the actor of an address such as `redis://host/shop/till`, or its proxy."""
-        if ref.path.startswith("/"):
-            return None
-        return self._own_actor(ref.path) or self.proxy(ref.path)
-
-    def proxy(self, address: str) -> Cell:
-        """Return a cell that sends messages through the broker to an address."""
-        return topics_of(self._system).remote_for(address).cell(self._system, address)
-
-    async def look_up(self, address: str) -> ActorRef[Any]:
-        """Find a running actor by its address; ask its process if that is another one."""
-        cell = self._own_actor(address)
-        if cell is not None:
-            return cell.ref
-        return await topics_of(self._system).remote_for(address).lookup(self._system, address)
-
-    def _own_actor(self, path: str) -> Cell | None:
-        """Find an actor of this system by the address that it has for other processes."""
-        address = remote_address(path)
-        if address is None or address.system != self._system.name:
-            return None
-        remote = topics_of(self._system).remote
-        if remote is not None and not remote.is_at(address.server):
-            return None
-        return self._system.cells.get(address.path)
 
     @override
     def closing(self) -> None:

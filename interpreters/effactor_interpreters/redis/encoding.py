@@ -1,83 +1,34 @@
-"""The wire format of requests, replies and errors between processes. Pickle is never used."""
+"""How messages, replies and errors are stored: as JSON. Pickle is never used."""
 
 from __future__ import annotations
 
 import builtins
+import json
 import traceback
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self, TypeAlias, TypedDict, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypedDict, cast
 
 from effactor import errors
 from effactor._module_names import module_of
 from effactor._quoting import class_of, error_text, quoted, text_of
+from effactor.actors._envelope import SendOptions
 from effactor.actors._message import declared
-from effactor.errors import AskFailed, Undecodable, Unencodable
+from effactor.errors import AskFailed, Failed, Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._json.errors import new_error
-from effactor_interpreters.brokers.redis.client import decode, encode, pack, unpack
+from effactor_interpreters.redis.server import Entry, Fields, StoredReply
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
-RequestKind = Literal["ask", "tell", "tell_nowait", "lookup"]
 
 _MAX_DEPTH: Final = 3
 """Levels to which errors in the arguments of errors are sent as errors. They may form a cycle."""
 
-_SENT_OPTIONS: Final = ("id", "correlation_id", "priority", "time_to_live")
 
 # Besides those that a message declares, only the classes of these modules are made again.
 _TRUSTED_MODULES: Final = {"builtins": builtins, "effactor": errors, errors.__name__: errors}
-
-
-class RequestHeader(NamedTuple):
-    """What is sent with a message. A lookup has only the first four attributes.
-
-    Attributes:
-        kind: What the sender wants.
-        system: The name of the actor's system.
-        path: The path of the actor in that system.
-        may_move: Whether the actor is virtual, so that the sender can look for it elsewhere.
-        type_name: The name of the message's type.
-        options: What `write_options` has returned.
-        seconds: How long the sender of an ask still waits; None for no limit.
-    """
-
-    kind: RequestKind
-    system: str
-    path: str
-    may_move: bool
-    type_name: str = ""
-    options: dict[str, Any] | None = None
-    seconds: float | None = None
-
-    def dumps(self) -> bytes:
-        """Encode it as JSON."""
-        fields: dict[str, object] = {"what": self.kind}
-        if self.kind != "lookup":
-            fields["type"] = self.type_name
-            fields["options"] = self.options
-        if self.seconds is not None:
-            fields["seconds"] = self.seconds
-        fields["system"] = self.system
-        fields["path"] = self.path
-        fields["may_move"] = self.may_move
-        return encode(fields)
-
-    @classmethod
-    def loads(cls, data: bytes) -> Self:
-        """Decode what `dumps` has returned."""
-        fields = decode(data)
-        return cls(
-            kind=fields["what"],
-            system=fields["system"],
-            path=fields["path"],
-            may_move=fields["may_move"],
-            type_name=fields.get("type", ""),
-            options=fields.get("options"),
-            seconds=fields.get("seconds"),
-        )
 
 
 class _DescribedError(TypedDict):
@@ -124,49 +75,117 @@ def write(value: object, codec: Codec) -> Encoded:
     return codec.encode(value)
 
 
-def write_options(envelope: MessageEnvelope, codec: Codec) -> dict[str, Any]:
-    """Return the options that are set, without the token, as keywords of `SendOptions`.
+def write_message(envelope: MessageEnvelope, codec: Codec, reply_to: str) -> Fields:
+    """Return the entry of a message; *reply_to* is empty for a tell.
 
     Raises:
-        Unencodable: If the headers would not arrive as equal ones.
+        Unencodable: If the message or its headers would not arrive as equal ones.
     """
-    options: dict[str, Any] = {}
-    for name in _SENT_OPTIONS:
-        value = getattr(envelope.options, name, None)
-        if value is not None:
-            options[name] = value
+    encoded = write(envelope.message, codec)
+    options: dict[str, object] = {}
+    if envelope.correlation_id != envelope.id:
+        options["correlation_id"] = envelope.correlation_id
+    if envelope.time_to_live is not None:
+        options["time_to_live"] = envelope.time_to_live
+        options["sent_at"] = envelope.sent_at.timestamp()
     headers = envelope.outgoing_headers()
     if headers:
-        options["headers"] = decode(write(headers, codec).data)
-    return options
+        options["headers"] = json.loads(write(headers, codec).data)
+    return {
+        b"id": envelope.id.encode(),
+        b"type": encoded.type_name.encode(),
+        b"data": encoded.data,
+        b"options": json.dumps(options).encode() if options else b"",
+        b"reply_to": reply_to.encode(),
+    }
 
 
-def write_reply(message: object, reply: object, others: Codec) -> bytes:
-    """Encode the reply to a message, or the value with which it fails.
+class ReadMessage(NamedTuple):
+    """A decoded entry.
+
+    Attributes:
+        sent_at: In seconds since 1970; only if the message has a time to live.
+    """
+
+    message: object
+    options: SendOptions
+    sent_at: float | None
+
+
+def read_message(entry: Entry, codec: Codec) -> ReadMessage:
+    """Decode an entry. It ignores the fields and options that a newer version may have added.
 
     Raises:
-        Unencodable: If it would not arrive as an equal one.
+        Undecodable: If it is malformed, or the codec does not know its type.
     """
-    return pack(write(reply, reply_codec(class_of(message), others)))
-
-
-def read_reply(message: object, packed: bytes, others: Codec) -> object:
-    """Decode what `write_reply` has returned."""
-    encoded = unpack(packed)
     try:
-        return reply_codec(class_of(message), others).decode(encoded)
+        encoded = Encoded(entry.text(b"type"), entry.fields[b"data"])
+        stored_options = entry.fields.get(b"options")
+        given: dict[str, Any] = json.loads(stored_options) if stored_options else {}
+        options = SendOptions(
+            id=entry.message_id,
+            correlation_id=given.get("correlation_id"),
+            headers=given.get("headers", {}),
+            time_to_live=given.get("time_to_live"),
+        )
+        sent_at = float(given["sent_at"]) if "sent_at" in given else None
+    except Exception as error:  # any client may have written the entry
+        reason = f"its entry is malformed: {error_text(error)}"
+        raise Undecodable(entry.text(b"type"), entry.fields.get(b"data", b""), reason) from None
+    try:
+        return ReadMessage(codec.decode(encoded), options, sent_at)
+    except Undecodable as error:
+        hint = "declare the class in a handler of the actor, or in ActorSystem(codec=...)"
+        raise Undecodable(encoded.type_name, encoded.data, f"{error.reason}; {hint}") from None
+
+
+def write_result(entry: Entry, message: object, value: object, codec: Codec) -> StoredReply:
+    """Encode what a handler has returned; if that is impossible, the error which says why."""
+    return _write_value(entry, "result", message, value, codec)
+
+
+def write_raised(entry: Entry, message: object, error: BaseException, codec: Codec) -> StoredReply:
+    """Encode what a handler has raised."""
+    if type(error) is Failed:  # with a value that is no exception
+        return _write_value(entry, "failure", message, error.error, codec)
+    return _reply_to(entry, "raised", Encoded("", write_error(message, error, codec)))
+
+
+def write_refusal(entry: Entry, message: object, error: BaseException, codec: Codec) -> StoredReply:
+    """Encode the reason why no handler has replied."""
+    return _reply_to(entry, "refused", Encoded("", write_error(message, error, codec)))
+
+
+def _write_value(
+    entry: Entry, kind: str, message: object, value: object, codec: Codec
+) -> StoredReply:
+    try:
+        return _reply_to(entry, kind, write(value, reply_codec(class_of(message), codec)))
+    except Unencodable as error:
+        return write_raised(entry, message, error, codec)
+
+
+def _reply_to(entry: Entry, kind: str, encoded: Encoded) -> StoredReply:
+    return StoredReply(entry.text(b"reply_to"), kind, encoded.type_name, encoded.data)
+
+
+def read_value(message: object, reply: StoredReply, others: Codec) -> object:
+    """Decode the result of a handler, or the value with which it has failed."""
+    try:
+        return reply_codec(class_of(message), others).decode(Encoded(reply.type_name, reply.data))
     except Undecodable as error:
         hint = "declare it in the message, as in Message[Reply], or in ActorSystem(codec=...)"
-        raise Undecodable(encoded.type_name, encoded.data, f"{error.reason}; {hint}") from None
+        raise Undecodable(reply.type_name, reply.data, f"{error.reason}; {hint}") from None
 
 
 def write_error(message: object, error: BaseException, codec: Codec) -> bytes:
     """Encode the error of a message: its types, its arguments and attributes, and its traceback."""
     text = _valid("".join(traceback.format_exception(error)))
     try:
-        return encode([_described(message, error, codec), text])
+        described = _described(message, error, codec)
     except Exception:  # the class of the error is the user's, and may do anything
-        return encode([_described(message, RuntimeError(error_text(error)), codec), text])
+        described = _described(message, RuntimeError(error_text(error)), codec)
+    return json.dumps([described, text]).encode()
 
 
 def read_error(message: object, data: bytes, where: str, codec: Codec) -> BaseException:
@@ -176,10 +195,10 @@ def read_error(message: object, data: bytes, where: str, codec: Codec) -> BaseEx
     that the message declares; without one, a `RuntimeError` with the text. Arguments and attributes
     that the codec does not know are replaced by their text.
     """
-    described, text = decode(data)
+    described, text = json.loads(data)
     error = _rebuilt(message, described, codec)
     # Not with `add_note`, which a frozen dataclass refuses.
-    vars(error)["__notes__"] = [f"in {where}, another process:\n{text}".rstrip()]
+    vars(error)["__notes__"] = [f"in the actor of {where}:\n{text}".rstrip()]
     return error
 
 

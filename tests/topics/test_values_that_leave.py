@@ -27,7 +27,7 @@ from returns.result import Failure, Result, Success
 from typing_extensions import override
 
 from effactor import Actor, ActorRef, ActorSystem, Message, free_signal, program, virtual
-from effactor.interpreters import Durable, MemoryBroker, RedisBroker, RedisMailbox, RedisModel
+from effactor.interpreters import Durable, MemoryBroker, RedisMailbox
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Subscription, topic
 

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from asyncio import Future
     from collections.abc import Callable
 
-    from effactor.actors._behavior import Behavior
     from effactor.actors._envelope import SendOptions
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.system import System
@@ -48,15 +47,12 @@ class RemoteCell(ActorCell):
 
     is_elsewhere = True
 
-    def __init__(
-        self, send: Send, system: System, path: str, kind: Any = _PlaceholderActor
-    ) -> None:
-        """Begin; *kind* is the class of a virtual actor, by which its messages are decoded."""
+    def __init__(self, send: Send, system: System, path: str) -> None:
+        """Begin; *send* brings a message to the actor, and settles `reply_or_delivery`."""
         super().__init__(system, _PlaceholderActor(), None, path)
         self.pause()  # for ever: nothing is handled here
         binding: Any = _RemoteBinding(self)
         self.ref: ActorRef[Any] = ActorRef(path, None, binding)
-        self.behavior: Behavior = kind.__effactor_behavior__
         self._send: Final = send
         self._path: Final = path
         self._empty_cell: Final = ActorCell(system, self.actor, None, path)
@@ -121,14 +117,9 @@ class RemoteCell(ActorCell):
 
 
 def _on_tell_confirmed(cell: Cell, envelope: MessageEnvelope, confirmed: Future[Any]) -> None:
-    """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process.
-
-    A virtual actor is never gone, so a sender that waits gets the error.
-    """
+    """End a tell. If its receiver is gone, it is a dead letter and no error, as in one process."""
     error = None if confirmed.cancelled() else confirmed.exception()
-    is_virtual = cell.behavior is not _PlaceholderActor.__effactor_behavior__
-    sender_gets_error = is_virtual and envelope.tell_waiter is not None
-    if sender_gets_error or not isinstance(error, ActorStopped | AskLost):
+    if not isinstance(error, ActorStopped | AskLost):
         report_remote_delivery(envelope, confirmed)
         return
     if isinstance(error, ActorStopped):
@@ -149,6 +140,8 @@ class _RemoteBinding:
     def __getattr__(self, name: str) -> Any:
         if name.startswith(("ask", "tell")):
             return getattr(self._cell, name)
+        if name == "is_alive":  # a mailbox at a server takes messages at any time
+            return True
         if name == "system":  # a ref without a system is resolved by its address
             raise AttributeError(name)
         raise _only_messages(self._cell.full_path)

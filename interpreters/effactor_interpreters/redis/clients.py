@@ -1,0 +1,324 @@
+"""`RedisClients`: the part through which a system sends to mailboxes, and gets the replies."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import deque
+from contextvars import Context
+from functools import partial
+from itertools import islice, takewhile
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final
+
+from typing_extensions import override
+
+from effactor.errors import AskLost, Failed, MailboxFull, ServerFull
+from effactor.programs._operation import remote_address
+from effactor_interpreters.redis.connection import server_name
+from effactor_interpreters.redis.encoding import read_error, read_value, write_message
+from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
+from effactor_interpreters.runtime.asking.ask import expire
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.state.envelope import reply_or_delivery
+from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.runtime.state.replies import handler_failed, reject, settle, when_settled
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from effactor.actors._ref import ActorRef
+    from effactor.topics._codecs import Codec
+    from effactor_interpreters.redis.connection import Settings
+    from effactor_interpreters.redis.server import Fields, Server, StoredReply
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.replies import Reply
+    from effactor_interpreters.runtime.state.system import System
+
+_log = logging.getLogger("effactor.redis")
+
+Connect: TypeAlias = "Callable[[str, Settings | None, str], Server]"
+"""Returns the server of a URL, with its settings if there are any, for the client of a name."""
+
+ASK_TIMEOUT: Final = 30.0
+"""Seconds after which an ask without a timeout ends."""
+
+SEND_TIMEOUT: Final = 10.0
+"""Seconds for which senders wait while a mailbox takes nothing: it is full, or unreachable."""
+
+RETRY_PAUSE: Final = 0.1
+"""Seconds between two attempts to reach a server, or to find room in a mailbox."""
+
+_MAX_UNSENT: Final = 10_000
+_MAX_PROXIES: Final = 10_000
+_BATCH_SIZE: Final = 100
+
+
+def clients_of(system: System) -> RedisClients:
+    """Return the clients of a system."""
+    return cast("RedisClients", system.world.redis_clients(system))  # the runtime knows only `Part`
+
+
+def start_task(system: System, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
+    """Start a task of the system. It inherits nothing from the message that is being handled."""
+    task: asyncio.Task[None] = system.loop.create_task(work, name=name, context=Context())
+    system.world.record_owner(task, system)
+    return task
+
+
+class _Unsent(NamedTuple):
+    """A message on its way to the server.
+
+    Attributes:
+        outcome: The reply of an ask, or the future that a tell waits for.
+    """
+
+    envelope: MessageEnvelope
+    fields: Fields
+    outcome: Reply
+
+
+class _Ask(NamedTuple):
+    """An ask that waits for its reply."""
+
+    envelope: MessageEnvelope
+    reply: Reply
+
+
+@final
+class Client:
+    """Sends the messages of one system to one server, in order for each mailbox.
+
+    Attributes:
+        server: Consumers make their readers with it.
+    """
+
+    def __init__(self, system: System, name: str, server: Server) -> None:
+        self.server: Final = server
+        self._system = system
+        self._name = name
+        self._unsent: dict[str, deque[_Unsent]] = {}  # by key; a task stores each queue
+        self._storing: dict[str, asyncio.Task[None]] = {}
+        self._asks: dict[str, _Ask] = {}  # by their `reply_to`
+        self._ask_count = 0
+        self._receiving: asyncio.Task[None] | None = None
+
+    # ------------------------------------------------------------ messages
+
+    def send(self, key: str, codec: Codec, envelope: MessageEnvelope, outcome: Reply) -> None:
+        """Store a message. *outcome* is the reply of an ask; for a tell, it is settled then.
+
+        Raises:
+            Unencodable: If a told message cannot be encoded. An ask fails with its errors.
+            MailboxFull: If too many messages wait in this process.
+        """
+        is_ask = envelope.reply is not None
+        reply_to = ""
+        if is_ask:
+            self._ask_count += 1
+            reply_to = f"{self._name}/{self._ask_count}"
+        try:
+            self._check_sendable(key, envelope)
+            fields = write_message(envelope, codec, reply_to)
+        except Exception as error:
+            if not is_ask:
+                raise
+            _fail(outcome, error)
+            return
+        if is_ask:
+            self._expect_reply(reply_to, _Ask(envelope, outcome))
+        if key not in self._unsent:
+            self._unsent[key] = deque()
+            self._storing[key] = start_task(self._system, self._store_all(key), f"sender to {key}")
+        self._unsent[key].append(_Unsent(envelope, fields, outcome))
+
+    def _check_sendable(self, key: str, envelope: MessageEnvelope) -> None:
+        path = envelope.cell.full_path
+        if envelope.stream is not None:
+            raise RuntimeError(
+                f"ask_stream: the mailbox of {path} is on Redis, which carries no streamed "
+                "replies; use ask, which returns all items as a list"
+            )
+        if len(self._unsent.get(key, ())) >= _MAX_UNSENT:
+            raise MailboxFull(path, envelope.message, _MAX_UNSENT)
+
+    async def _store_all(self, key: str) -> None:
+        """Store the messages for a mailbox. One call is under way at a time, so none overtakes."""
+        unsent = self._unsent[key]
+        clock = self._system.clock
+        deadline = clock() + SEND_TIMEOUT
+        try:
+            while unsent:
+                is_last_attempt = clock() >= deadline
+                if await self._store_batch(key, unsent, is_last_attempt=is_last_attempt):
+                    deadline = clock() + SEND_TIMEOUT
+                else:
+                    await asyncio.sleep(RETRY_PAUSE)
+        finally:
+            del self._unsent[key]
+            del self._storing[key]
+
+    async def _store_batch(
+        self, key: str, unsent: deque[_Unsent], *, is_last_attempt: bool
+    ) -> bool:
+        """Store the first messages, or let all fail; return False if they must be tried again."""
+        if unsent[0].outcome.done():  # its sender has stopped waiting
+            unsent.popleft()
+            return True
+        first = islice(unsent, _BATCH_SIZE)
+        batch = [each.fields for each in takewhile(lambda each: not each.outcome.done(), first)]
+        try:
+            added = await self.server.add(key, batch)
+        except Exception as error:
+            is_outage = isinstance(error, ConnectionError) and self.server.has_connected
+            if is_outage and not is_last_attempt:
+                return False
+            while unsent:
+                _fail(unsent.popleft().outcome, error)
+            return True
+        for _ in range(added.number):
+            stored = unsent.popleft()
+            if not stored.fields[b"reply_to"]:
+                settle(stored.outcome)
+        if added.number == 0 and is_last_attempt:
+            while unsent:
+                envelope, _fields, outcome = unsent.popleft()
+                reject(
+                    outcome, MailboxFull(envelope.cell.full_path, envelope.message, added.maxlen)
+                )
+            return True
+        return added.number > 0
+
+    # ------------------------------------------------------------ replies
+
+    def _expect_reply(self, reply_to: str, ask: _Ask) -> None:
+        system = self._system
+        envelope = ask.envelope
+        self._asks[reply_to] = ask
+        when_settled(ask.reply, partial(self._asks.pop, reply_to, None))
+        if envelope.limit is None:  # else the sender has set a timer
+            expired = expire(ask.reply, envelope.cell, envelope.message, ASK_TIMEOUT)
+            what = f"timeout of {type(envelope.message).__name__} to {envelope.cell.ref.path}"
+            when_settled(ask.reply, system.world.call_later(ASK_TIMEOUT, expired, what).cancel)
+        if self._receiving is None:
+            self._receiving = start_task(system, self._receive_all(), "receiver of replies")
+
+    async def _receive_all(self) -> None:
+        """Give replies to their asks, until none waits."""
+        is_failing = False
+        while self._asks:
+            try:
+                replies = await self.server.take_replies()
+            except (OSError, ServerFull) as error:
+                if not is_failing and self.server.has_connected:
+                    _log.warning("replies cannot be read, and are tried again: %s", error)
+                is_failing = True
+                await asyncio.sleep(RETRY_PAUSE)
+                continue
+            is_failing = False
+            for stored in replies:
+                ask = self._asks.pop(stored.reply_to, None)
+                if ask is not None:
+                    self._settle(ask, stored)
+        self._receiving = None
+
+    def _settle(self, ask: _Ask, stored: StoredReply) -> None:
+        message = ask.envelope.message
+        path = ask.envelope.cell.full_path
+        codec = encoding_of(self._system).codec
+        try:
+            if stored.kind == "result":
+                settle(ask.reply, read_value(message, stored, codec))
+            elif stored.kind == "failure":
+                handler_failed(ask.reply, Failed(read_value(message, stored, codec)))
+            elif stored.kind == "raised":
+                handler_failed(ask.reply, read_error(message, stored.data, path, codec))
+            else:
+                reject(ask.reply, read_error(message, stored.data, path, codec))
+        except Exception as error:  # the reply cannot be decoded
+            handler_failed(ask.reply, error)
+
+    async def finish(self) -> None:
+        """End the asks, store the messages that were told, and disconnect."""
+        for envelope, reply in list(self._asks.values()):
+            reason = "the system of its sender was shut down"
+            reject(reply, AskLost(envelope.cell.full_path, envelope.message, reason))
+        self._asks.clear()
+        if self._receiving is not None:
+            self._receiving.cancel()
+            await asyncio.wait([self._receiving])
+            self._receiving = None
+        if self._storing:
+            await asyncio.wait(list(self._storing.values()))
+        await self.server.close()
+
+
+def _fail(outcome: Reply, error: Exception) -> None:
+    """Give a sender the reason why its message is not stored."""
+    if isinstance(error, MailboxFull):
+        reject(outcome, error)
+    else:
+        handler_failed(outcome, error)  # so that a program fails with an `AskFailed`
+
+
+@final
+class RedisClients(Part):
+    """The clients of one system, and the tasks that read its mailboxes.
+
+    Attributes:
+        consumers: Each task, with the function that makes it end.
+    """
+
+    def __init__(self, system: System, connect: Connect) -> None:
+        self.consumers: dict[asyncio.Task[None], Callable[[], None]] = {}
+        self._system = system
+        self._connect = connect
+        # Both are by the name of the server. A plain client knows only the URL in an address.
+        self._plain: dict[str, Client] = {}
+        self._configured: dict[str, Client] = {}
+        self._proxies: dict[str, RemoteCell] = {}  # by address
+
+    def client(self, url: str, settings: Settings | None = None) -> Client:
+        """Return the client of a server. The first *settings* for a server count from then on."""
+        server = server_name(url)
+        clients = self._plain if settings is None else self._configured
+        client = self._configured.get(server) or clients.get(server)
+        if client is None:
+            name = self._system.world.identity()
+            client = Client(self._system, name, self._connect(url, settings, name))
+            clients[server] = client
+            self._proxies.clear()  # they may have a client without these settings
+        return client
+
+    @override
+    def resolve(self, ref: ActorRef[Any]) -> RemoteCell | None:
+        """Return the proxy for an address such as `redis://host/key`."""
+        proxy = self._proxies.get(ref.path)
+        if proxy is not None:
+            return proxy
+        address = remote_address(ref.path)
+        if address is None:
+            return None
+        self._system.bind()
+        client = self.client(address.url)
+        codec = encoding_of(self._system).codec
+
+        def send(envelope: MessageEnvelope) -> None:
+            client.send(address.key, codec, envelope, reply_or_delivery(envelope))
+
+        if len(self._proxies) >= _MAX_PROXIES:
+            self._proxies.clear()  # they are made again when needed
+        proxy = RemoteCell(send, self._system, ref.path)
+        self._proxies[ref.path] = proxy
+        return proxy
+
+    @override
+    def closing(self) -> None:
+        for stop in list(self.consumers.values()):
+            stop()
+
+    @override
+    async def finish(self) -> None:
+        if self.consumers:
+            await asyncio.wait(list(self.consumers))
+        for client in [*self._plain.values(), *self._configured.values()]:
+            await client.finish()

@@ -1,0 +1,212 @@
+"""`Settings`: how a Redis server is reached. `Connection`: one connection to it."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
+from urllib.parse import quote, urlsplit
+
+from typing_extensions import override
+
+from effactor._arguments import imported
+from effactor._quoting import quoted
+from effactor.errors import ServerFull
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+Command: TypeAlias = tuple[bytes | str | int, ...]
+
+_DEFAULT_PORT: Final = 6379
+_REPLY_TIMEOUT: Final = 5.0
+"""Seconds after which a silent server counts as unreachable. No command blocks for so long."""
+
+
+class CommandRefused(OSError):
+    """The server has refused a command, for example because the user lacks a permission."""
+
+
+@final
+class Settings(NamedTuple):
+    """How a server is reached.
+
+    Attributes:
+        url: That of the server and its database, without credentials and options.
+        new_connection: Makes a connection of redis-py, whose methods have no types.
+    """
+
+    url: str
+    new_connection: Callable[[], Any]
+
+    @override
+    def __repr__(self) -> str:
+        return f"Settings({self.url!r})"
+
+
+def server_name(url: str) -> str:
+    """Return the same text for all ways to write the URL of one server and database."""
+    parts = urlsplit(url)
+    host = "localhost" if parts.hostname in {"127.0.0.1", "::1"} else parts.hostname
+    database = int(parts.path.strip("/") or 0)
+    return f"{host}:{parts.port or _DEFAULT_PORT}/{database}"
+
+
+def settings_of(where: str, redis: object) -> Settings:
+    """Check a URL, a client or a pool, and return its settings. No error shows a password."""
+    for module in ("redis.asyncio", "hiredis"):
+        imported(where, module, "redis-py and hiredis", "redis")
+    imported(where, "msgspec", "msgspec", "redis")
+    pool = _pool_of(where, redis)
+    return Settings(_public_url(pool), partial(_new_connection, pool))
+
+
+def _new_connection(pool: Any) -> Any:
+    options: dict[str, Any] = {
+        **pool.connection_kwargs,
+        "decode_responses": False,
+        "protocol": 2,
+        "socket_timeout": None,  # `Connection` has its own
+    }
+    return pool.connection_class(**options)
+
+
+def _public_url(pool: Any) -> str:
+    options = pool.connection_kwargs
+    # The primary of a Sentinel has a name, and no address that lasts.
+    server = getattr(pool, "service_name", None) or quote(options.get("path", ""), safe="")
+    if not server:
+        host = options.get("host", "localhost")
+        server = f"[{host}]" if ":" in host else host
+        if int(options.get("port", _DEFAULT_PORT)) != _DEFAULT_PORT:
+            server += f":{options['port']}"
+    has_tls = issubclass(pool.connection_class, import_module("redis.asyncio").SSLConnection)
+    url = f"rediss://{server}" if has_tls else f"redis://{server}"
+    return f"{url}/{options['db']}" if options.get("db") else url
+
+
+def _pool_of(where: str, redis: object) -> Any:
+    """Return a `ConnectionPool`, whose settings have no types."""
+    from redis.asyncio import ConnectionPool
+
+    if isinstance(redis, str):
+        return _pool_of_url(where, redis)
+    pool = getattr(redis, "connection_pool", redis)
+    if not isinstance(pool, ConnectionPool):
+        raise TypeError(
+            f"{where}: redis must be a URL, a redis.asyncio.Redis or its ConnectionPool, got "
+            f"{type(redis).__module__}.{type(redis).__name__}"  # its repr may show a password
+        )
+    return pool
+
+
+def _pool_of_url(where: str, url: str) -> Any:
+    from redis.asyncio import ConnectionPool
+
+    if not url.startswith(("redis://", "rediss://", "unix://")):
+        scheme, has_scheme, _ = url.partition("://")  # the rest may be a password
+        other = f", not {quoted(scheme)}" if has_scheme else ""
+        raise ValueError(f"{where}: the URL must begin with redis://, rediss:// or unix://{other}")
+    try:
+        pool: Any = ConnectionPool.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+        if not url.startswith("unix://"):
+            # redis-py ignores a fragment, and takes 0 for what is no number.
+            parts = urlsplit(url)
+            int(parts.path.strip("/") + parts.fragment or 0)
+        _new_connection(pool)
+    except (TypeError, ValueError):  # which may show a part of the password
+        raise ValueError(
+            f"{where}: the URL has an invalid port, database number or option; in a password, "
+            "write %2F for /, %3F for ?, %23 for #"
+        ) from None
+    return pool
+
+
+@final
+class Connection:
+    """A connection that is made when it is needed. It never repeats a command.
+
+    Attributes:
+        has_connected: Whether the server was ever reached. Until then, the URL may be wrong.
+    """
+
+    def __init__(self, settings: Settings) -> None:
+        self.has_connected: bool = False
+        self._settings = settings
+        self._errors: Final[Any] = import_module("redis.exceptions")
+        self._pack: Final[Callable[[Command], bytes]] = import_module("hiredis").pack_command
+        self._connection: Any = None
+        self._lock = asyncio.Lock()
+
+    async def call(self, *commands: Command) -> list[Any]:
+        """Send commands together, and return their replies; raise the first refusal.
+
+        Raises:
+            ConnectionError: If the server cannot be reached. It may have run the commands.
+            PermissionError: If the password is wrong.
+            CommandRefused: If the server refuses a command.
+            ServerFull: If it has no memory for one.
+        """
+        replies: list[Any] = []
+        await self.exchange(commands, replies)
+        for reply in replies:
+            if isinstance(reply, Exception):
+                raise reply
+        return replies
+
+    async def exchange(self, commands: Sequence[Command], replies: list[Any]) -> None:
+        """Send commands together, and append each reply or refusal to a list as it arrives."""
+        async with self._lock:
+            try:
+                async with asyncio.timeout(_REPLY_TIMEOUT):
+                    await self._exchange(commands, replies)
+            except BaseException as error:
+                # Replies may be outstanding, and the next call would take them for its own.
+                await self.close()
+                if isinstance(error, self._errors.RedisError | OSError):
+                    raise self._connection_error(error) from None
+                raise
+
+    async def _exchange(self, commands: Sequence[Command], replies: list[Any]) -> None:
+        if self._connection is None:
+            self._connection = self._settings.new_connection()
+            await self._connection.connect()
+            self.has_connected = True
+        connection = self._connection
+        packed = b"".join(map(self._pack, commands))
+        await connection.send_packed_command(packed, check_health=False)
+        for _ in commands:
+            try:
+                # Only `close` disconnects: redis-py would wait for a shutdown of TLS.
+                replies.append(await connection.read_response(disconnect_on_error=False))
+            except self._errors.ReadOnlyError:
+                raise  # after a failover, a new connection finds the new primary
+            except self._errors.OutOfMemoryError:
+                replies.append(ServerFull(self._settings.url))
+            except self._errors.ResponseError as error:
+                replies.append(self._refusal(error))
+
+    def _refusal(self, error: BaseException) -> CommandRefused:
+        return CommandRefused(f"Redis at {self._settings.url} has refused a command: {error}")
+
+    def _connection_error(self, error: BaseException) -> OSError:
+        url = self._settings.url
+        if isinstance(error, self._errors.AuthenticationError):
+            return PermissionError(
+                f"Redis at {url} needs another user or password; give them in the URL, and send "
+                "with RedisMailbox(url, key).ref(system)"
+            )
+        reason = str(error) or f"it was silent for {_REPLY_TIMEOUT:g} s"
+        return ConnectionError(f"cannot use Redis at {url}: {reason}")
+
+    async def close(self) -> None:
+        """Disconnect. The next call connects again."""
+        connection = self._connection
+        self._connection = None
+        if connection is None:
+            return
+        writer = getattr(connection, "_writer", None)
+        if writer is not None:
+            writer.transport.abort()  # else it waits for the server, which may be silent
+        await connection.disconnect(nowait=True)

@@ -1,0 +1,319 @@
+"""`Consumer`: gives the entries of a mailbox to an actor, one at a time, and acknowledges them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from math import inf
+from typing import TYPE_CHECKING, Final, final
+
+from effactor._quoting import error_text, quoted
+from effactor.actors._message import is_declared
+from effactor.errors import (
+    ActorStopped,
+    AskLost,
+    MessageDropped,
+    ServerFull,
+    Undecodable,
+    Unhandled,
+)
+from effactor.topics._codecs import Encoded
+from effactor_interpreters.redis.clients import RETRY_PAUSE
+from effactor_interpreters.redis.encoding import (
+    read_message,
+    write_raised,
+    write_refusal,
+    write_result,
+)
+from effactor_interpreters.runtime.asking.ask import run_inline
+from effactor_interpreters.runtime.state.dead_letters import (
+    FAILED,
+    UNDECODABLE,
+    UNHANDLED,
+    Refusal,
+    refuse,
+)
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.replies import settle
+from effactor_interpreters.runtime.turns.turn import STOPPED
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor.topics._codecs import Codec
+    from effactor_interpreters.redis.encoding import ReadMessage
+    from effactor_interpreters.redis.server import Entry, Reader, StoredReply
+    from effactor_interpreters.runtime.state.cell import Cell
+
+_log = logging.getLogger("effactor.redis")
+
+_LONGEST_RENEWAL_INTERVAL: Final = 1.0
+_FIRST_PAUSE: Final = 0.1
+_LONGEST_PAUSE: Final = 10.0
+"""The pause after a failed attempt doubles from the first to the longest, in seconds."""
+
+
+@final
+class _Attempt:
+    """The reply object of one delivery.
+
+    Attributes:
+        ended: Done when the outcome is known.
+        result: What the handler has returned.
+        raised: What it has raised.
+        refusal: Why no handler has finished the message.
+    """
+
+    def __init__(self, ended: asyncio.Future[None]) -> None:
+        self.ended = ended
+        self.result: object = None
+        self.raised: BaseException | None = None
+        self.refusal: BaseException | None = None
+
+    def done(self) -> bool:
+        return self.ended.done()
+
+    def add_done_callback(self, function: Callable[[object], object]) -> None:
+        self.ended.add_done_callback(function)
+
+    def set_result(self, value: object) -> None:
+        self.result = value
+        settle(self.ended)
+
+    def handler_failed(self, error: BaseException) -> None:
+        self.raised = error
+        settle(self.ended)
+
+    def set_exception(self, error: BaseException) -> None:
+        self.refusal = error
+        settle(self.ended)
+
+
+@final
+class Consumer:
+    """Reads a mailbox for an actor.
+
+    Attributes:
+        delivering: The message that it is giving to the actor. The inbox must not store it again.
+    """
+
+    def __init__(
+        self, cell: Cell, reader: Reader, codec: Codec, *, lease: float, max_attempts: int
+    ) -> None:
+        self.delivering: MessageEnvelope | None = None
+        self._cell = cell
+        self._reader = reader
+        self._codec = codec
+        self._lease = lease
+        self._max_attempts = max_attempts
+        self._renewal_interval = min(lease / 4, _LONGEST_RENEWAL_INTERVAL)
+        self._stopping: asyncio.Future[None] = cell.system.loop.create_future()
+        self._idle_task: asyncio.Task[None] | None = None  # set while `stop` may cancel it
+        self._unfinished: Entry | None = None  # what it leaves to the next actor
+        self._is_new = True
+        self._is_failing = False
+
+    def stop(self) -> None:
+        """Take no further entry. A handler that runs keeps its claim until it has ended."""
+        if self._stopping.done():
+            return
+        self._stopping.set_result(None)
+        if self._idle_task is not None:
+            self._idle_task.cancel()
+
+    async def run(self) -> None:
+        """Handle entries until it is stopped, and then release its claim."""
+        try:
+            await self._consume()
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            if task is None or not self._stopping.done():  # the event loop ends
+                await self._reader.close()
+                raise
+            task.uncancel()
+        try:
+            await self._reader.leave(self._unfinished)
+        except OSError as error:
+            text = "%s has stopped, and its last message may come again after its lease: %s"
+            _log.warning(text, self._cell.full_path, error)
+        finally:
+            await self._reader.close()
+
+    async def _consume(self) -> None:
+        while not self._stopping.done():
+            try:
+                entry = await self._take()
+                if entry is not None:
+                    await self._handle(entry)
+            except (OSError, ServerFull) as error:
+                self._log_outage(error)
+                await asyncio.wait([self._stopping], timeout=RETRY_PAUSE)
+            except Exception:
+                text = "the mailbox of %s has failed; its message comes again after the lease"
+                _log.exception(text, self._cell.full_path)
+                await asyncio.wait([self._stopping], timeout=RETRY_PAUSE)
+
+    async def _take(self) -> Entry | None:
+        self._idle_task = asyncio.current_task()
+        try:
+            if self._is_new:
+                self._is_new = False
+                await self._wait_for_earlier_claims()
+            entry = await self._reader.take()
+        finally:
+            self._idle_task = None
+        self._is_failing = False
+        return entry
+
+    def _log_outage(self, error: Exception) -> None:
+        if not self._is_failing:
+            text = "%s cannot use its mailbox, and tries again: %s"
+            _log.warning(text, self._cell.full_path, error)
+        self._is_failing = True
+
+    async def _wait_for_earlier_claims(self) -> None:
+        """Wait until each present claim has ended, was renewed, or can be taken over.
+
+        It may be that of this actor before a crash, and later messages must not overtake it.
+        """
+        ages = await self._reader.claim_ages()
+        while ages and max(ages.values()) < self._lease:
+            await asyncio.sleep(self._renewal_interval / 4)
+            later = await self._reader.claim_ages()
+            ages = {
+                position: later[position]
+                for position, age in ages.items()
+                if later.get(position, 0) > age
+            }
+
+    async def _handle(self, entry: Entry) -> None:
+        """Let the actor handle an entry, in as many attempts as it takes."""
+        try:
+            read = read_message(entry, self._codec)
+        except Undecodable as error:
+            encoded = Encoded(entry.text(b"type"), entry.fields.get(b"data", b""))
+            reply = write_raised(entry, encoded, error, self._codec)
+            await self._dead_letter(entry, encoded, str(error), UNDECODABLE, reply)
+            return
+        if entry.attempt > self._max_attempts:
+            reason = f"none of its {entry.attempt - 1} attempts has finished"
+            lost = AskLost(self._cell.full_path, read.message, f"it is a dead letter: {reason}")
+            reply = write_refusal(entry, read.message, lost, self._codec)
+            await self._dead_letter(entry, read.message, reason, FAILED, reply)
+            return
+        pause = _FIRST_PAUSE
+        while not await self._try(entry, read):
+            await self._keep_claim(entry, self._stopping, pause)
+            pause = min(2 * pause, _LONGEST_PAUSE)
+            if self._stopping.done():
+                self._unfinished = entry
+                return
+            entry = entry._replace(attempt=entry.attempt + 1)
+            await self._renew(entry)
+            read = read_message(entry, self._codec)  # the handler may have changed the message
+
+    async def _try(self, entry: Entry, read: ReadMessage) -> bool:
+        """Make one attempt; return False if it has failed, and another attempt follows."""
+        if self._stopping.done():
+            self._unfinished = entry._replace(attempt=entry.attempt - 1)
+            return True
+        attempt = self._deliver(entry, read)
+        await self._keep_claim(entry, attempt.ended, inf)
+        if not attempt.done():  # the actor has crashed, or a shutdown has left it behind
+            self._unfinished = entry
+            return True
+        if attempt.raised is not None:
+            return await self._raised(entry, read.message, attempt.raised)
+        if attempt.refusal is not None:
+            return await self._refused(entry, read.message, attempt.refusal)
+        reply = None
+        if entry.is_ask:
+            reply = write_result(entry, read.message, attempt.result, self._codec)
+        self._reader.acknowledge(entry, reply)
+        return True
+
+    def _deliver(self, entry: Entry, read: ReadMessage) -> _Attempt:
+        cell = self._cell
+        system = cell.system
+        kind = "ask" if entry.is_ask else "tell"
+        envelope = MessageEnvelope(cell, read.message, kind, None, read.options, None)
+        if read.sent_at is not None:  # the time at the server counts against the time to live
+            envelope.sent -= system.world.now().timestamp() - read.sent_at
+        attempt = _Attempt(system.loop.create_future())
+        self.delivering = envelope
+        try:
+            system.world.deliver(cell, item_of(envelope, attempt))
+        finally:
+            self.delivering = None
+        run_inline(cell)
+        return attempt
+
+    async def _raised(self, entry: Entry, message: object, error: BaseException) -> bool:
+        """Act on an exception of the handler; return False if another attempt follows."""
+        is_expected = is_declared(message, error)
+        if not is_expected:
+            text = "%s failed while handling %s, in attempt %d"
+            path = self._cell.full_path
+            self._cell.system.log.warning(
+                text, path, quoted(message), entry.attempt, exc_info=error
+            )
+        if entry.is_ask:  # its sender decides whether to ask again
+            self._reader.acknowledge(entry, write_raised(entry, message, error, self._codec))
+        elif is_expected:  # a declared failure is a reply, which a tell does not want
+            self._reader.acknowledge(entry, None)
+        else:
+            return await self._failed(entry, message, error)
+        return True
+
+    async def _refused(self, entry: Entry, message: object, error: BaseException) -> bool:
+        """Act on the reason why no handler has finished; return False if an attempt follows."""
+        is_final = isinstance(error, Unhandled | MessageDropped)
+        if self._stopping.done() and not is_final:
+            has_begun = not isinstance(error, ActorStopped) or error.delivered
+            self._unfinished = entry if has_begun else entry._replace(attempt=entry.attempt - 1)
+        elif entry.is_ask:
+            self._reader.acknowledge(entry, write_refusal(entry, message, error, self._codec))
+        elif isinstance(error, Unhandled):
+            await self._dead_letter(entry, message, str(error), UNHANDLED, None)
+        elif isinstance(error, MessageDropped):  # the user's choice: a middleware, a time to live
+            refuse(self._cell, message, None, Refusal(error))
+            self._reader.acknowledge(entry, None)
+        else:  # the actor lives, but a worker of its pool or its host has crashed
+            return await self._failed(entry, message, error)
+        return True
+
+    async def _failed(self, entry: Entry, message: object, error: BaseException) -> bool:
+        """Make a dead letter after the last attempt; return False if another one follows."""
+        if entry.attempt < self._max_attempts:
+            return False
+        reason = f"attempt {entry.attempt} has failed with {error_text(error)}"
+        await self._dead_letter(entry, message, reason, FAILED, None)
+        return True
+
+    async def _dead_letter(
+        self, entry: Entry, message: object, reason: str, cause: str, reply: StoredReply | None
+    ) -> None:
+        """Move an entry to the dead letters. If that fails, it comes again after its lease."""
+        try:
+            await self._reader.store_dead_letter(entry, reason)
+        except (OSError, ServerFull) as error:
+            text = "%s: the message %s stays in the mailbox, and is no dead letter yet: %s"
+            _log.warning(text, self._cell.full_path, entry.message_id, error)
+            return
+        self._reader.acknowledge(entry, reply if entry.is_ask else None)
+        self._cell.system.dead_letter(message, self._cell.full_path, reason, cause)
+
+    async def _keep_claim(self, entry: Entry, end: asyncio.Future[None], seconds: float) -> None:
+        """Renew a claim until a future is done, the seconds are over, or the actor is gone."""
+        while not end.done() and seconds > 0 and self._cell.state != STOPPED:
+            interval = min(self._renewal_interval, seconds)
+            await asyncio.wait([end], timeout=interval)
+            seconds -= interval
+            if not end.done():
+                await self._renew(entry)
+
+    async def _renew(self, entry: Entry) -> None:
+        try:
+            await self._reader.renew(entry)
+        except OSError as error:
+            self._log_outage(error)

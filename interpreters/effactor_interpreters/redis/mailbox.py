@@ -1,0 +1,210 @@
+"""`RedisMailbox`: a mailbox that is a stream at a Redis server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, Final, cast, final
+
+from typing_extensions import override
+
+from effactor._arguments import Duration, check_type, count, in_seconds
+from effactor._quoting import quoted
+from effactor.actors._mailbox_order import Inbox, Queued
+from effactor.actors._mailboxes import Mailbox
+from effactor.actors._ref import ActorRef
+from effactor.topics._topic import MAX_ATTEMPTS
+from effactor_interpreters.redis.clients import clients_of, start_task
+from effactor_interpreters.redis.connection import settings_of
+from effactor_interpreters.redis.consumer import Consumer
+from effactor_interpreters.redis.encoding import codec_of
+from effactor_interpreters.runtime.actors.finding import ref_at
+from effactor_interpreters.runtime.persistence.encoding import encoding_of
+from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
+
+if TYPE_CHECKING:
+    from effactor.topics._codecs import Codec
+    from effactor_interpreters.redis.connection import Settings
+    from effactor_interpreters.redis.server import Reader
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+
+_MAX_CONSUMERS: Final = 32
+"""How many messages an actor whose handlers overlap takes at most. Each needs a connection."""
+
+
+@final
+class RedisMailbox(Mailbox):
+    """A mailbox that is stored in Redis: `RedisMailbox("redis://localhost", "orders")`.
+
+    Any process can send to it with `ActorRef.at("redis://localhost/orders")`, also while no actor
+    runs. When `tell` has returned, the message is handled at least once, or becomes a dead letter.
+    An ask ends with its reply, the handler's error, or `AskLost` after its timeout; without a
+    timeout, that is after 30 seconds. A stored ask is handled even if its sender has left.
+
+    Several actors with the same mailbox share its messages. With one actor, they keep their order.
+    The actor cannot stash messages, stream replies, or be virtual. In a simulation, the mailbox is
+    in memory. It needs `pip install 'effactor[redis]'`, and Redis 7 or later.
+
+    Args:
+        redis: The URL of the server, a `redis.asyncio.Redis`, or its `ConnectionPool`. The mailbox
+            makes its own connections with these settings.
+        key: The key of the stream, without `/`, `?` and `@`.
+        maxlen: Number of messages that the mailbox holds, with those that are being handled; None
+            for no limit. A sender waits for room, and gets `MailboxFull` if no message has left
+            for 10 seconds. The limit counts for all senders, from the start of an actor on.
+        max_attempts: Number of attempts to handle a message that was told, or whose process
+            crashes. Then it becomes a dead letter, which `effactor mailbox` lists and resends.
+            The pause between attempts doubles from 0.1 to 10 seconds.
+        lease: Seconds after which another actor takes the message of a process that is silent.
+            A running handler keeps its message, unless it blocks the event loop for so long.
+
+    Attributes:
+        address: What `ActorRef.at` takes. It has no credentials.
+    """
+
+    def __init__(
+        self,
+        redis: object,
+        key: str,
+        maxlen: int | None = None,
+        *,
+        max_attempts: int = MAX_ATTEMPTS,
+        lease: Duration = 30.0,
+    ) -> None:
+        """Check the arguments."""
+        check_type("RedisMailbox", "key", key, str, "a string")
+        if not key or any(character in key for character in "/?@"):
+            raise ValueError(
+                "RedisMailbox: key is a part of an address, so it must not be empty nor contain "
+                f"'/', '?' or '@', got {quoted(key)}"
+            )
+        if maxlen is not None:
+            count("RedisMailbox", "maxlen", maxlen, hint="; use None for no limit")
+        self.key: Final = key
+        self.capacity = maxlen
+        self.max_attempts: Final = count("RedisMailbox", "max_attempts", max_attempts)
+        self.lease: Final = in_seconds("RedisMailbox", "lease", lease, above=True)
+        self._settings = settings_of("RedisMailbox", redis)
+        self.address: Final = f"{self._settings.url}/{key}"
+
+    def ref(self, system: ActorSystem) -> ActorRef[Any]:
+        """Return the ref of this mailbox, for a server that needs a password or other settings.
+
+        From now on, the system uses these settings for all addresses of the server. So do systems
+        that spawn an actor with this mailbox.
+
+        Args:
+            system: The system that sends.
+
+        Returns:
+            A ref that equals `ActorRef.at(mailbox.address)`.
+        """
+        check_type("RedisMailbox.ref", "system", system, ActorSystem, "an ActorSystem")
+        state = system_of(system)
+        state.bind()
+        clients_of(state).client(self._settings.url, self._settings)
+        return ref_at(state, self.address)
+
+    @override
+    def open(self) -> Inbox:
+        """Make the inbox of one actor."""
+        return _RedisInbox(self, self._settings)
+
+    @override
+    def __repr__(self) -> str:
+        return f"RedisMailbox({self._settings.url!r}, {self.key!r}, maxlen={self.capacity})"
+
+
+@final
+class _RedisInbox(Inbox):
+    """Sends an actor's messages to the server, and holds those that its consumers have claimed."""
+
+    is_elsewhere = True
+
+    def __init__(self, mailbox: RedisMailbox, settings: Settings) -> None:
+        self._mailbox = mailbox
+        self._settings = settings
+        self._claimed: deque[Queued] = deque()
+        self._consumers: list[Consumer] = []
+        self._is_closed = False
+
+    @override
+    def serve(self, actor: Cell) -> None:
+        self._cell = actor
+        self._client = clients_of(actor.system).client(self._settings.url, self._settings)
+
+    def _codec(self) -> Codec:
+        """Return the codec for the types that the handlers declare; of a pool, the workers'."""
+        cell = self._cell
+        router = cell.own_router
+        behavior = cell.behavior if router is None else router.behavior
+        return codec_of(behavior.message_types, encoding_of(cell.system).codec)
+
+    @override
+    async def connect(self) -> None:
+        cell = self._cell
+        mailbox = self._mailbox
+        readers = [
+            self._client.server.reader(
+                mailbox.key, cell.system.world.identity(), mailbox.lease, mailbox.capacity
+            )
+            for _ in range(self._concurrency())
+        ]
+        try:
+            await readers[0].join()
+        except BaseException:
+            await readers[0].close()
+            raise
+        for reader in readers:
+            self._start_consumer(reader)
+
+    def _concurrency(self) -> int:
+        router = self._cell.own_router
+        if router is None:
+            return 1
+        return min(router.at_once or _MAX_CONSUMERS, _MAX_CONSUMERS)
+
+    def _start_consumer(self, reader: Reader) -> None:
+        cell = self._cell
+        mailbox = self._mailbox
+        consumer = Consumer(
+            cell, reader, self._codec(), lease=mailbox.lease, max_attempts=mailbox.max_attempts
+        )
+        self._consumers.append(consumer)
+        if self._is_closed or cell.system.closing:
+            consumer.stop()
+        running = clients_of(cell.system).consumers
+        task = start_task(cell.system, consumer.run(), f"consumer of {mailbox.key}")
+        running[task] = consumer.stop
+        task.add_done_callback(running.pop)
+
+    @override
+    def put(self, item: Queued) -> asyncio.Future[None] | None:
+        envelope = cast("MessageEnvelope", item)  # only a `FifoInbox` gets bare messages
+        if any(consumer.delivering is envelope for consumer in self._consumers):
+            self._claimed.append(envelope)
+            return None
+        stored: asyncio.Future[None] = self._cell.system.loop.create_future()
+        outcome = stored if envelope.reply is None else envelope.reply
+        self._client.send(self._mailbox.key, self._codec(), envelope, outcome)
+        if outcome is not stored:
+            stored.set_result(None)  # an ask learns of errors through its reply
+        return stored
+
+    @override
+    def take(self) -> Queued | None:
+        return self._claimed.popleft() if self._claimed else None
+
+    @override
+    def close(self) -> Iterator[Queued]:
+        """Stop reading. The messages at the server stay there, for the next actor."""
+        self._is_closed = True
+        for consumer in self._consumers:
+            consumer.stop()
+        return super().close()
+
+    @override
+    def __len__(self) -> int:
+        return len(self._claimed)

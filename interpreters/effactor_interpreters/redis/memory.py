@@ -1,0 +1,191 @@
+"""The mailboxes of a simulation. They are in memory, and outlive its actors and systems.
+
+Each command is a step of its own, so that a crash can come before it or after it. A consumer that
+finds nothing sets no timer unless a lease may end, so a simulation with idle actors is quiescent.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from dataclasses import dataclass, field
+from math import inf
+from typing import TYPE_CHECKING, final
+
+from effactor_interpreters.redis.connection import server_name
+from effactor_interpreters.redis.server import Added, Entry
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from effactor_interpreters.redis.connection import Settings
+    from effactor_interpreters.redis.server import Fields, StoredReply
+
+
+@dataclass(eq=False)
+class _Stored:
+    """An entry with its claim."""
+
+    fields: Fields
+    attempts: int = 0
+    consumer: str | None = None
+    renewed: float = -inf
+
+
+@dataclass(eq=False)
+class _Stream:
+    """A mailbox."""
+
+    entries: dict[bytes, _Stored] = field(default_factory=dict[bytes, _Stored])
+    added: int = 0
+    maxlen: int | None = None
+    waiters: list[asyncio.Future[None]] = field(default_factory=list[asyncio.Future[None]])
+
+    def wake(self) -> None:
+        for waiter in self.waiters:
+            if not waiter.done():
+                waiter.set_result(None)
+        self.waiters.clear()
+
+
+@final
+class MemoryServers:
+    """All Redis servers of one simulation.
+
+    Attributes:
+        clock: Returns virtual time, in seconds.
+        used: Tells the strategies that the order of this step and of other commands matters.
+        streams: By the name of their server and their key.
+        replies: By the name of their client, as long as it is connected.
+    """
+
+    def __init__(self, clock: Callable[[], float], used: Callable[[], None]) -> None:
+        self.clock: Callable[[], float] = clock
+        self.used: Callable[[], None] = used
+        self.streams: defaultdict[tuple[str, str], _Stream] = defaultdict(_Stream)
+        self.replies: dict[str, asyncio.Queue[StoredReply]] = {}
+
+    def connect(self, url: str, _settings: Settings | None, client: str) -> MemoryServer:
+        """Return the server of a URL, for one client."""
+        self.replies[client] = asyncio.Queue()
+        return MemoryServer(self, server_name(url), client)
+
+    async def step(self) -> None:
+        """Begin the step of a command."""
+        await asyncio.sleep(0)
+        self.used()
+
+
+@final
+class MemoryServer:
+    """A `Server` in memory."""
+
+    has_connected = True
+
+    def __init__(self, servers: MemoryServers, name: str, client: str) -> None:
+        self._servers = servers
+        self._name = name
+        self._client = client
+
+    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
+        """Append the entries for which there is room."""
+        await self._servers.step()
+        stream = self._servers.streams[self._name, key]
+        if stream.maxlen is not None:
+            room = max(0, stream.maxlen - len(stream.entries))
+            entries = entries[:room]
+        for fields in entries:
+            stream.added += 1
+            stream.entries[b"%d-0" % stream.added] = _Stored(fields)
+        stream.wake()
+        return Added(len(entries), stream.maxlen or 0)
+
+    def reader(self, key: str, name: str, lease: float, maxlen: int | None) -> MemoryReader:
+        """Make a consumer."""
+        stream = self._servers.streams[self._name, key]
+        return MemoryReader(self._servers, stream, name, lease, maxlen)
+
+    async def take_replies(self) -> list[StoredReply]:
+        """Wait for the next reply."""
+        return [await self._servers.replies[self._client].get()]
+
+    async def close(self) -> None:
+        """Take no more replies."""
+        self._servers.replies.pop(self._client, None)
+
+
+@final
+class MemoryReader:
+    """A `Reader` in memory."""
+
+    def __init__(
+        self, servers: MemoryServers, stream: _Stream, name: str, lease: float, maxlen: int | None
+    ) -> None:
+        self._servers = servers
+        self._stream = stream
+        self._name = name
+        self._lease = lease
+        self._maxlen = maxlen
+
+    async def join(self) -> None:
+        """Store the limit."""
+        await self._servers.step()
+        self._stream.maxlen = self._maxlen
+
+    async def claim_ages(self) -> dict[bytes, float]:
+        """Return the ages of all claims."""
+        await self._servers.step()
+        now = self._servers.clock()
+        return {
+            position: now - stored.renewed
+            for position, stored in self._stream.entries.items()
+            if stored.consumer is not None
+        }
+
+    async def take(self) -> Entry | None:
+        """Claim the oldest entry without a lease. If there is none, wait until that may change."""
+        await self._servers.step()
+        now = self._servers.clock()
+        entries = self._stream.entries
+        for position, stored in entries.items():
+            if now - stored.renewed >= self._lease:
+                stored.consumer = self._name
+                stored.renewed = now
+                stored.attempts += 1
+                return Entry(position, stored.fields, stored.attempts)
+        changed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._stream.waiters.append(changed)
+        # As on Redis, the end of a lease is noticed within a quarter of the lease.
+        await asyncio.wait([changed], timeout=self._lease / 4 if entries else None)
+        return None
+
+    async def renew(self, entry: Entry) -> None:
+        """Renew the claim, unless another consumer has handled the entry."""
+        await self._servers.step()
+        stored = self._stream.entries.get(entry.position)
+        if stored is not None:
+            stored.consumer = self._name
+            stored.renewed = self._servers.clock()
+            stored.attempts = entry.attempt
+
+    def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
+        """Reply and delete the entry, in this step."""
+        self._servers.used()
+        self._stream.entries.pop(entry.position, None)
+        if reply is not None and reply.client in self._servers.replies:
+            self._servers.replies[reply.client].put_nowait(reply)
+
+    async def store_dead_letter(self, entry: Entry, reason: str) -> None:
+        """Keep nothing: a scenario finds it in `system.dead_letters`."""
+
+    async def leave(self, tried: Entry | None) -> None:
+        """End its leases."""
+        await self._servers.step()
+        for stored in self._stream.entries.values():
+            if stored.consumer == self._name:
+                stored.renewed = -inf
+                stored.attempts = stored.attempts - 1 if tried is None else tried.attempt
+        self._stream.wake()
+
+    async def close(self) -> None:
+        """Do nothing: there is no connection."""
