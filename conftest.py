@@ -11,7 +11,7 @@ themselves as ``__main__``. Four fences are run:
   comment with its name (a file of tests is not executed otherwise). Calls of other programs
   are not run.
 
-A page whose Python reads ``DATABASE_URL`` gets that and ``REDIS_URL``, of private servers.
+A page whose Python reads ``DATABASE_URL`` or ``REDIS_URL`` gets the URL of a private server.
 Code that is not to run has another fence, such as ``text``.
 """
 
@@ -161,16 +161,20 @@ class Page(Document):
         return folder
 
     @cached_property
-    def server_urls(self) -> dict[str, str]:
-        """Start a Postgres and a Redis, and return the variables with their URLs."""
+    def database_url(self) -> str:
+        """Start a Postgres, and return its URL for SQLAlchemy."""
         servers = ExitStack()
         weakref.finalize(self, servers.close)
         postgres = servers.enter_context(new_postgres())
+        return postgres.url.replace("postgresql", "postgresql+asyncpg")
+
+    @cached_property
+    def redis_url(self) -> str:
+        """Start a Redis, and return its URL."""
         # Imported here, because pytest must load a plugin before anybody else does.
         redis = import_module("redis_servers").RedisServer(self.folder)
-        servers.callback(redis.stop)
-        for_sqlalchemy = postgres.url.replace("postgresql", "postgresql+asyncpg")
-        return {"DATABASE_URL": for_sqlalchemy, "REDIS_URL": redis.url}
+        weakref.finalize(self, redis.stop)
+        return str(redis.url)
 
     @override
     def evaluate(self, example: Example, evaluator: Evaluator) -> None:
@@ -188,8 +192,9 @@ class Page(Document):
             with pytest.MonkeyPatch.context() as patch, redirect_stdout(output):
                 patch.setitem(sys.modules, "__main__", self.module)
                 if 'os.environ["DATABASE_URL"]' in self.text:
-                    for name, url in self.server_urls.items():
-                        patch.setenv(name, url)
+                    patch.setenv("DATABASE_URL", self.database_url)
+                if 'os.environ["REDIS_URL"]' in self.text:
+                    patch.setenv("REDIS_URL", self.redis_url)
                 if self.files:
                     patch.chdir(self.folder)
                     patch.syspath_prepend(self.folder)  # pyright: ignore[reportUnknownMemberType]

@@ -1,4 +1,7 @@
-"""Several processes over Redis: against bare redis-py, and asks of an actor in another process.
+"""A tell and an ask through a `RedisMailbox`, against the same written by hand with redis-py.
+
+Sender and receiver are in this process, so its processor time counts both. By hand, a worker also
+takes one entry at a time and deletes it after its work. It has no limit, claims or dead letters.
 
 It needs `redis-server`, which it starts on a free port of the loopback interface.
 """
@@ -6,227 +9,139 @@ It needs `redis-server`, which it starts on a free port of the loopback interfac
 from __future__ import annotations
 
 import asyncio
+import json
 import shutil
 import socket
 import subprocess
-import sys
-import time
 from collections.abc import Generator
 from contextlib import contextmanager
-from functools import partial
-from statistics import median
+from dataclasses import asdict, dataclass
 from typing import Any
 
-from typing_extensions import override
-
-from benchmarks.actors import Get
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
-from effactor import Actor, ActorRef, ActorSystem
-from effactor.interpreters import RedisBroker, RedisMailbox
-from effactor.topics import Subscription, topic
+from effactor import Actor, ActorRef, ActorSystem, Message, handler
+from effactor.interpreters import RedisMailbox
 
 TOPIC = "processes"
 
-AT_ONCE = 100
-
-numbers = topic("numbers", Get)
-stored = topic("stored", Get)  # for a group that has no member now
+TARGET = 1.5
 
 
-class Server(Actor[int]):
-    """Replies to numbers."""
+@dataclass(frozen=True)
+class Double(Message[int]):
+    """The message of both sides."""
 
-    @override
-    def on_receive(self, message: int) -> int:
-        return message
+    number: int
 
 
-class Counting(Actor[int]):
-    """Says when it has handled some messages."""
+class Countdown:
+    """Says when some messages have been handled."""
 
     def __init__(self) -> None:
-        self.left = 0
+        self._left = 0
         self.done = asyncio.Event()
 
-    @override
-    def on_receive(self, message: int) -> None:
-        self.left -= 1
-        if not self.left:
+    def expect(self, count: int) -> None:
+        """Begin to count."""
+        self._left = count
+        self.done.clear()
+
+    def handle(self, message: Double) -> int:
+        """Do the work for a message."""
+        self._left -= 1
+        if not self._left:
             self.done.set()
+        return 2 * message.number
+
+
+class Doubler(Actor[Double]):
+    """The worker with effactor."""
+
+    def __init__(self, countdown: Countdown) -> None:
+        self.countdown = countdown
+
+    @handler
+    def double(self, message: Double) -> int:
+        """Reply."""
+        return self.countdown.handle(message)
+
+
+async def work_by_hand(client: Any, countdown: Countdown) -> None:
+    """Handle the entries of the stream "by-hand", until the task is canceled."""
+    while True:
+        found = await client.xreadgroup("all", "one", {"by-hand": ">"}, count=1, block=1000)
+        for _stream, [(position, fields)] in found:
+            result = countdown.handle(Double(**json.loads(fields[b"data"])))
+            pipeline = client.pipeline(transaction=False)
+            if b"reply_to" in fields:
+                pipeline.rpush(fields[b"reply_to"], json.dumps(result))
+                pipeline.expire(fields[b"reply_to"], 300)
+            pipeline.xack("by-hand", "all", position)
+            pipeline.xdel("by-hand", position)
+            await pipeline.execute()
 
 
 async def rows(effort: Effort) -> list[Row]:
     """Measure, if there is a redis-server."""
     if shutil.which("redis-server") is None:
         return []
-    with redis_server() as url:
-        made = await between_processes(effort, url)
-        for burst in (1, AT_ONCE):
-            made += await against_bare(effort, url, burst)
-        return made
-
-
-async def against_bare(effort: Effort, url: str, burst: int) -> list[Row]:
-    """Compare publishing, and a mailbox, with redis-py that does the same."""
     import redis.asyncio
 
-    rounds = effort.times(2000 if burst > 1 else 300) // burst
-    bare: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
-    message = b"x" * 20
-
-    async def subscribe_bare(last: str, count: int) -> None:
-        reader: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
-        while count:
-            found = await reader.xread({"bare": last}, count=500, block=1000)
-            last = found[0][1][-1][0]
-            count = count - len(found[0][1])
-        await reader.aclose()
-
-    async def send_bare(stream: str, *, calls: bool) -> None:
-        if calls:
-            await asyncio.gather(*(bare.xadd(stream, {"m": message}) for _ in range(burst)))
-            return
-        pipeline: Any = bare.pipeline(transaction=False)
-        for _ in range(burst):
-            pipeline.xadd(stream, {"m": message})
-        await pipeline.execute()
-
-    async def publish_bare(*, calls: bool = False) -> None:
-        last: Any = await bare.xadd("bare", {"m": message})
-        subscriber = asyncio.create_task(subscribe_bare(last, rounds * burst))
-        for _ in range(rounds):
-            await send_bare("bare", calls=calls)
-        await subscriber
-        await bare.delete("bare")
-
-    async def store_bare() -> None:
-        for _ in range(rounds):
-            await send_bare("stored", calls=False)
-
-    async def mailbox_bare(*, calls: bool = False) -> None:
-        for _ in range(rounds):
-            await send_bare(f"box-{burst}", calls=calls)
-            taken = await bare.xreadgroup("all", "one", {f"box-{burst}": ">"}, count=burst)
-            ids = [number for number, _ in taken[0][1]]
-            pipeline = bare.pipeline()
-            pipeline.xack(f"box-{burst}", "all", *ids)
-            pipeline.xdel(f"box-{burst}", *ids)
-            await pipeline.execute()
-
-    await bare.xgroup_create(f"box-{burst}", "all", mkstream=True)
-    async with ActorSystem("gone", broker=RedisBroker(url)) as system:
-        system.messages(Subscription(stored, group="later"))
-        await system.publish(stored, Get(1))
-    async with ActorSystem("bench", broker=RedisBroker(url)) as system:
-        heard = system.messages(numbers, capacity=1_000_000)
-        counting = Counting()
-        told = await system.spawn(lambda: counting, mailbox=RedisMailbox(url, f"told-{burst}"))
-
-        async def publish() -> None:
-            for _ in range(rounds):
-                await asyncio.gather(*(system.publish(numbers, Get(1)) for _ in range(burst)))
-
-        async def store() -> None:
-            for _ in range(rounds):
-                await asyncio.gather(*(system.publish(stored, Get(1)) for _ in range(burst)))
-
-        async def mailbox() -> None:
-            for _ in range(rounds):
-                counting.left += burst
-                counting.done.clear()
-                await asyncio.gather(*(told.tell(1) for _ in range(burst)))
-                await counting.done.wait()
-
-        operations = rounds * burst
-        cases = [
-            Case("publish bare", operations, publish_bare),
-            Case("publish", operations, publish),
-            Case("mailbox bare", operations, mailbox_bare),
-            Case("mailbox", operations, mailbox),
-        ]
-        if burst > 1:
-            calls = partial(publish_bare, calls=True), partial(mailbox_bare, calls=True)
-            cases += [
-                Case("store bare", operations, store_bare),
-                Case("store", operations, store),
-                Case("publish calls", operations, calls[0]),
-                Case("mailbox calls", operations, calls[1]),
-            ]
-        measured = await compare(effort, *cases)
-        await heard.aclose()
-    await bare.aclose()
-    against: dict[str, tuple[str, float | None]] = {"bare": ("one at a time", 1.5)}
-    if burst > 1:
-        against = {
-            "calls": (f"{burst} at once", 1.5),
-            "bare": (f"{burst} at once, against a pipeline", None),  # with receiving them
-        }
-    made = [
-        overhead(TOPIC, f"{what}, {how}", measured, name, f"{name} {other}", target)
-        for name, what in (("publish", "publish a message"), ("mailbox", "a message in a mailbox"))
-        for other, (how, target) in against.items()
-    ]
-    if burst > 1:
-        what = f"send a message, {burst} at once, against a pipeline"
-        made.append(overhead(TOPIC, what, measured, "store", "store bare", 1.5))
+    with redis_server() as url:
+        client: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
+        await client.xgroup_create("by-hand", "all", mkstream=True)
+        countdown = Countdown()
+        worker = asyncio.create_task(work_by_hand(client, countdown))
+        async with ActorSystem("web") as web, ActorSystem("shop") as shop:
+            mailbox = RedisMailbox(url, "doubler")
+            await shop.spawn(lambda: Doubler(countdown), mailbox=mailbox)
+            made = await measure(effort, mailbox.ref(web), client, countdown)
+        worker.cancel()
+        await asyncio.wait([worker])
+        await client.aclose()
     return made
 
 
-async def between_processes(effort: Effort, url: str) -> list[Row]:
-    """Ask an actor in another process, one ask after the other, and many at once."""
-    import redis.asyncio
+async def measure(
+    effort: Effort, ref: ActorRef[Any], client: Any, countdown: Countdown
+) -> list[Row]:
+    """Send messages one after the other, and wait until all are handled."""
+    count = effort.times(500)
 
-    child = subprocess.Popen(  # noqa: ASYNC220 - our own file, before anything is measured
-        [sys.executable, "-m", "benchmarks.processes", url],
-        stdout=subprocess.PIPE,
-        encoding="utf-8",
+    async def tell() -> None:
+        countdown.expect(count)
+        for number in range(count):
+            await ref.tell(Double(number))
+        await countdown.done.wait()
+
+    async def tell_by_hand() -> None:
+        countdown.expect(count)
+        for number in range(count):
+            await client.xadd("by-hand", {"data": json.dumps(asdict(Double(number)))})
+        await countdown.done.wait()
+
+    async def ask() -> None:
+        for number in range(count):
+            assert await ref.ask(Double(number)) == 2 * number
+
+    async def ask_by_hand() -> None:
+        for number in range(count):
+            reply_to = f"reply:{number}"
+            data = json.dumps(asdict(Double(number)))
+            await client.xadd("by-hand", {"data": data, "reply_to": reply_to})
+            _key, reply = await client.blpop([reply_to], timeout=3)
+            assert json.loads(reply) == 2 * number
+
+    measured = await compare(
+        effort,
+        Case("tell", count, tell),
+        Case("tell by hand", count, tell_by_hand),
+        Case("ask", count, ask),
+        Case("ask by hand", count, ask_by_hand),
     )
-    try:
-        assert child.stdout is not None
-        child.stdout.readline()
-        async with ActorSystem("asker", broker=RedisBroker(url)) as system:
-            address = ActorRef[int].at(f"{url}/bench-server/double")
-            rates: list[float] = []
-            waits: list[float] = []
-            bare_waits: list[float] = []
-            bare: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
-            last = b"0"
-            for _ in range(effort.repetitions):
-                for number in range(effort.times(1000)):
-                    began = time.perf_counter()
-                    await system.ask(address, number)
-                    waits.append(time.perf_counter() - began)
-                for number in range(effort.times(1000)):
-                    began = time.perf_counter()
-                    await bare.xadd("requests", {"m": number})
-                    last = (await bare.xread({"replies": last}, block=1000))[0][1][0][0]
-                    bare_waits.append(time.perf_counter() - began)
-                began = time.perf_counter()
-                asks = effort.times(5000) // AT_ONCE
-
-                async def ask_some(times: int = asks) -> None:
-                    for number in range(times):
-                        await system.ask(address, number)
-
-                await asyncio.gather(*(ask_some() for _ in range(AT_ONCE)))
-                rates.append(asks * AT_ONCE / (time.perf_counter() - began))
-            await bare.aclose()
-    finally:
-        child.kill()
-        child.communicate()
-    wait = median(waits) * 1000
-    bare_wait = median(bare_waits) * 1000
-    rate = median(rates)
-    detail = "wall-clock time, two processes and the server"
     return [
-        Row(TOPIC, "ask another process, median", wait, "ms", detail, 1.0, at_least=False),
-        Row(
-            *(TOPIC, "ask another process, against redis-py", wait / bare_wait, "x as long"),
-            f"{wait:.2f} ms against {bare_wait:.2f} ms over two streams",
-            1.5,
-            at_least=False,
-        ),
-        Row(TOPIC, f"ask another process, {AT_ONCE} at once", rate, "a second", detail, 3000),
+        overhead(TOPIC, "a tell through a Redis mailbox", measured, "tell", "tell by hand", TARGET),
+        overhead(TOPIC, "an ask through a Redis mailbox", measured, "ask", "ask by hand", TARGET),
     ]
 
 
@@ -249,22 +164,3 @@ def redis_server() -> Generator[str]:
     finally:
         server.kill()
         server.communicate()
-
-
-async def serve(url: str) -> None:
-    """Reply until the process is killed, with an actor and with redis-py."""
-    import redis.asyncio
-
-    async with ActorSystem("bench-server", broker=RedisBroker(url)) as system:
-        await system.spawn(Server, "double")
-        print("ready", flush=True)
-        bare: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
-        last = b"0"
-        while True:
-            for _, entries in await bare.xread({"requests": last}, block=1000):
-                last, fields = entries[0]
-                await bare.xadd("replies", fields)
-
-
-if __name__ == "__main__":
-    asyncio.run(serve(sys.argv[1]))

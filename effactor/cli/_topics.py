@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Sequence
-from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final, Literal
 
@@ -185,14 +184,11 @@ def show_lag(topic: str | None, **server: Any) -> None:
 def show_groups(topic: str | None, **server: Any) -> None:
     """List the consumer groups of TOPIC, or of all topics.
 
-    `behind` is the number of messages that a group has not handled yet, and `idle` the time since
-    it has had a member.
+    `behind` is the number of messages that a group has not handled yet.
     """
-    rows: list[tuple[object, ...]] = []
-    for group in _ask_server(lambda broker: broker.groups(topic), **server):
-        idle = timedelta(seconds=round(group.idle))
-        rows.append((group.topic, group.name, group.members, sum(group.behind), idle))
-    _print_groups(topic, ("members", "behind", "idle"), rows)
+    groups = _ask_server(lambda broker: broker.groups(topic), **server)
+    rows = [(group.topic, group.name, group.members, sum(group.behind)) for group in groups]
+    _print_groups(topic, ("members", "behind"), rows)
 
 
 @topics.command("remove-group", params=[*_SERVER_OPTIONS])

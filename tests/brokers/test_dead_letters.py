@@ -1,4 +1,4 @@
-"""Attempts, pauses and dead letters, with every broker and every kind of consumer."""
+"""Attempts, pauses and dead letters, in memory and with every kind of consumer."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import ONE_OF_EACH
 
-from effactor import Actor, ActorRef, ActorSystem, Message
+from effactor import Actor, ActorSystem
 from effactor.errors import MailboxFull, Undecodable
-from effactor.interpreters import MemoryBroker, RedisMailbox
+from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Encoded, Subscription, topic
@@ -26,15 +26,7 @@ if TYPE_CHECKING:
 
 LIVE, SIMULATED = ONE_OF_EACH
 jobs = topic("jobs", str)
-PROCESS = pytest.mark.process
-SERVERS = [pytest.param("redis", marks=PROCESS), "model"]
-CONSUMERS = ["actor", "loop", "agent", "stream", "mailbox"]
-EVERY = [
-    pytest.param(broker, kind, marks=[PROCESS] if broker == "redis" else [])
-    for broker in ("memory", "model", "redis")
-    for kind in CONSUMERS
-    if (broker, kind) != ("memory", "mailbox")
-]
+CONSUMERS = ["actor", "loop", "agent", "stream"]
 
 
 @dataclass
@@ -60,7 +52,7 @@ class Shop:
     async def start(
         self, kind: str, of: Any = str, renames: Any = None, **rules: Any
     ) -> tuple[Callable[[Any], Awaitable[None]], Callable[[], Awaitable[None]]]:
-        """Start a consumer of the topic or mailbox "jobs"; return how to send, and to stop it."""
+        """Start a consumer of the topic "jobs"; return how to send, and to stop it."""
         shop, broker, source = self, self.connect(), topic("jobs", of)
 
         class Worker(Actor[of]):
@@ -96,9 +88,6 @@ class Shop:
             await asyncio.sleep(0.01)
             return lambda job: events.send(value=job), app.stop
         system = await self.stack.enter_async_context(ActorSystem(broker=broker, renames=renames))
-        if kind == "mailbox":
-            ref = await system.spawn(Worker, mailbox=RedisMailbox(broker, "jobs", **rules))
-            return ref.tell, system.shutdown
         if kind == "actor":
             await system.spawn(Worker)
         else:
@@ -109,24 +98,15 @@ class Shop:
         return lambda job: system.publish(source, job), system.shutdown
 
 
-@pytest.fixture
-def run(request: pytest.FixtureRequest) -> Any:
-    """Run a scenario with a `Shop`, over a broker of some name."""
+def run(scenario: Callable[[Shop], Awaitable[Any]]) -> Any:
+    """Run a scenario with a `Shop`."""
 
-    def over(name: str, scenario: Callable[[Shop], Awaitable[Any]]) -> Any:
-        server: Any = request.getfixturevalue("redis_server") if name == "redis" else None
+    async def body(_: ActorSystem) -> Any:
+        memory = MemoryBroker(encode=True)
+        async with AsyncExitStack() as stack:
+            return await scenario(Shop(lambda: memory, stack))
 
-        async def body(_: ActorSystem) -> Any:
-            memory, prefix = MemoryBroker(encode=True), new_prefix()
-            at = VirtualTime(server) if server else RedisModel()
-            async with AsyncExitStack() as stack:
-                redis = name != "memory"
-                shop = Shop(lambda: RedisBroker(at, prefix=prefix) if redis else memory, stack)
-                return await scenario(shop)
-
-        return (SIMULATED if name == "memory" else LIVE).run(body)
-
-    return over
+    return SIMULATED.run(body)
 
 
 async def operator(shop: Shop) -> Any:
@@ -137,10 +117,8 @@ async def operator(shop: Shop) -> Any:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize(("broker", "kind"), EVERY)
-def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(
-    run: Any, broker: str, kind: str
-) -> None:
+@pytest.mark.parametrize("kind", CONSUMERS)
+def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda job: job == "bad"
         send, _ = await shop.start(kind)
@@ -164,18 +142,13 @@ def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(
         await asyncio.sleep(1)
         assert (shop.handled[2:], await tool.dead_letters()) == (["bad", "end"], [])
         assert shop.ids[-2:-1] in ([], [dead_letter.id])
-        if kind != "mailbox":
-            assert [await anext(others) for _ in range(4)] == ["first", "bad", "last", "end"]
+        assert [await anext(others) for _ in range(4)] == ["first", "bad", "last", "end"]
 
-    run(broker, scenario)
+    run(scenario)
 
 
-@pytest.mark.parametrize(
-    ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
-)
-def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
-    run: Any, broker: str, kind: str
-) -> None:
+@pytest.mark.parametrize("kind", ["actor", "loop", "agent"])
+def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         rules: dict[str, Any] = {"max_attempts": 3, "pause": spaced(20), "lease": 8}
         shop.fails = lambda job: job == "bad"
@@ -195,13 +168,11 @@ def test_a_member_keeps_its_lease_in_a_pause_and_stops_at_once(
         assert shop.handled == ["first"]
         assert await (await operator(shop)).dead_letters() == []
 
-    run(broker, scenario)
+    run(scenario)
 
 
-@pytest.mark.parametrize(
-    ("broker", "kind"), [each for each in EVERY if "stream" not in each.values]
-)
-def test_the_next_process_keeps_counting_the_attempts(run: Any, broker: str, kind: str) -> None:
+@pytest.mark.parametrize("kind", ["actor", "loop", "agent"])
+def test_the_next_process_keeps_counting_the_attempts(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda job: job == "bad"
         send, stop = await shop.start(kind, max_attempts=5, pause=spaced(2))
@@ -216,11 +187,11 @@ def test_the_next_process_keeps_counting_the_attempts(run: Any, broker: str, kin
         assert len(shop.tried) == 1 + (4 if kind == "loop" else 5)
         assert len(await (await operator(shop)).dead_letters()) == 1
 
-    run(broker, scenario)
+    run(scenario)
 
 
-@pytest.mark.parametrize("kind", ["actor", "agent", "mailbox"])
-def test_the_schedule_sees_the_error_and_may_end_the_attempts(run: Any, kind: str) -> None:
+@pytest.mark.parametrize("kind", ["actor", "agent"])
+def test_the_schedule_sees_the_error_and_may_end_the_attempts(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         shop.fails = lambda _: True
         send, _ = await shop.start(kind, max_attempts=3, pause=spaced(1).while_(is_worth_it))
@@ -237,7 +208,7 @@ def test_the_schedule_sees_the_error_and_may_end_the_attempts(run: Any, kind: st
     def is_worth_it(error: Exception) -> bool:
         return error.args == ("again",)
 
-    run("model", scenario)
+    run(scenario)
 
 
 def version(name: str, module: str, *fields: Any) -> Any:
@@ -249,13 +220,11 @@ def version(name: str, module: str, *fields: Any) -> Any:
 Paid, Refunded = version("Paid", "old"), version("Refunded", "new")
 
 
-@pytest.mark.parametrize(("broker", "kind"), EVERY)
-def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
-    run: Any, broker: str, kind: str
-) -> None:
+@pytest.mark.parametrize("kind", CONSUMERS)
+def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         _, stop = await shop.start(kind, Paid | int)  # an app's one type is found by its fields
-        key = "{}" if kind == "mailbox" else "ada"  # a mailbox has the options there
+        key = "ada"
         await (await shop.system()).publish(topic("jobs", Refunded), Refunded("7"), key=key)
         await asyncio.sleep(1)
         await stop()
@@ -270,39 +239,11 @@ def test_an_old_worker_keeps_what_it_cannot_decode_for_a_new_one(
         await asyncio.sleep(1)
         assert shop.handled == [Refunded("7")]
 
-    run(broker, scenario)
-
-
-@pytest.mark.parametrize("broker", SERVERS)
-@pytest.mark.parametrize(
-    ("kind", "fields"),
-    [
-        ("actor", (b"{", b'str\n"odd"')),
-        ("agent", (b"[1]", b"\xff\n")),
-        ("mailbox", (b"null", b'str\n"odd"')),
-        ("mailbox", (b'"{\\"odd\\": 1}"', b'str\n"odd"')),
-    ],
-)
-def test_a_malformed_entry_is_a_dead_letter(run: Any, broker: str, kind: str, fields: Any) -> None:
-    async def scenario(shop: Shop) -> None:
-        send, _ = await shop.start(kind)
-        tool = await operator(shop)
-        await tool.session.call(("XADD", f"{tool.session.prefix}topic:jobs:0", "*", *fields))
-        await send("after")
-        await asyncio.sleep(1)
-        (dead_letter,) = await tool.dead_letters()
-        assert ("malformed" in dead_letter.reason, shop.handled) == (True, ["after"])
-        ((entry,),) = await tool.session.call(
-            ("XRANGE", f"{tool.session.prefix}dead-letters", "-", "+")
-        )
-        assert tuple(entry[1][2:]) == fields
-
-    run(broker, scenario)
+    run(scenario)
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("broker", ["memory", *SERVERS])
-def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> None:
+def test_dead_letters_of_a_group_that_is_gone_stay() -> None:
     async def scenario(shop: Shop) -> None:
         tool, system = await operator(shop), await shop.system()
         app = await shop.stack.enter_async_context(App("app", broker=shop.connect()))
@@ -325,10 +266,10 @@ def test_dead_letters_of_a_group_that_is_gone_stay(run: Any, broker: str) -> Non
             await tool.resend(dead_letters[0])
         assert await tool.dead_letters() == dead_letters
 
-    run(broker, scenario)
+    run(scenario)
 
 
-def test_an_event_that_is_sent_again_changes_tables(run: Any) -> None:
+def test_an_event_that_is_sent_again_changes_tables() -> None:
     async def scenario(shop: Shop) -> None:
         app = App("app", broker=(broker := shop.connect()))
         sums = app.Table("sums", default=int)
@@ -349,7 +290,7 @@ def test_an_event_that_is_sent_again_changes_tables(run: Any) -> None:
             await asyncio.sleep(1)
             assert await sums.snapshot() == {"all": 11}
 
-    run("memory", scenario)
+    run(scenario)
 
 
 def test_a_test_context_does_not_wait_for_long_pauses(world: World) -> None:
@@ -391,39 +332,14 @@ def test_a_class_may_move_and_gain_or_lose_a_field_with_a_default() -> None:
 
 
 @pytest.mark.parametrize("kind", CONSUMERS)
-def test_renames_reach_every_consumer(run: Any, kind: str) -> None:
+def test_renames_reach_every_consumer(kind: str) -> None:
     async def scenario(shop: Shop) -> None:
         await shop.start(kind, Refunded, {"old.Paid": Refunded})
-        await (await shop.system()).publish(topic("jobs", Paid), Paid("7"), key="{}")
+        await (await shop.system()).publish(topic("jobs", Paid), Paid("7"), key="ada")
         await asyncio.sleep(1)
         assert shop.handled == [Refunded("7")]
 
-    run("model", scenario)
-
-
-@dataclass(frozen=True)
-class Pay(Message[Paid]):  # type: ignore[valid-type]
-    order: str
-
-
-@dataclass(frozen=True)
-class Settle(Message[Refunded]):  # type: ignore[valid-type]
-    order: str
-
-
-class Till(Actor[Settle]):
-    def on_receive(self, message: Settle) -> Any:
-        return Refunded(message.order)
-
-
-def test_renames_reach_a_remote_actor_which_declares_its_type_and_the_reply(run: Any) -> None:
-    async def scenario(shop: Shop) -> None:
-        new = await shop.system(name="shop", renames={f"{__name__}.Pay": Settle})
-        await new.spawn(Till, "till")
-        old = await shop.system(renames={"new.Refunded": Paid})
-        assert await old.ask(ActorRef.at("redis://localhost/shop/till"), Pay("7")) == Paid("7")
-
-    run("model", scenario)
+    run(scenario)
 
 
 # ------------------------------------------------------------ a full partition in memory

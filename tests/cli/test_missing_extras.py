@@ -100,6 +100,11 @@ TOPICS = [
     "topics dead-letters drop --all",
 ]
 KAFKA = [f"{command} --broker kafka://127.0.0.1:1" for command in TOPICS]
+MAILBOX = [
+    "mailbox dead-letters list a",
+    "mailbox dead-letters resend a",
+    "mailbox dead-letters drop a --all",
+]
 STORES = [
     "ui {}",
     "runs list {}",

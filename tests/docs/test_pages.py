@@ -61,7 +61,7 @@ QUESTIONS = {
     "compare with Ray": "help/comparison",
     "limit the rate of messages": "actors/middleware",
     "send a message every minute": "actors/start-and-stop",
-    "run actors in several processes": "production/many-processes",
+    "run actors in several processes": "production/redis-mailboxes",
     "health check for Kubernetes": "production/running-in-production",
     "messages with a high priority": "actors/mailboxes",
     "cancel a running program": "workflows/resources-and-cancellation",

@@ -113,8 +113,8 @@ WORKER = """
 import asyncio, sys
 from effactor import interpreters, stream_agents
 
-kind, address, name, path, number = sys.argv[1:]
-broker = getattr(interpreters, kind)(address, session_timeout=3)
+address, name, path, number = sys.argv[1:]
+broker = interpreters.KafkaBroker(address, session_timeout=3)
 app = stream_agents.App(name, broker=broker, lease=3)
 
 @app.timer(0.1, on_leader=True)

@@ -60,8 +60,6 @@ class FakeClockLoop(asyncio.SelectorEventLoop):
         self._now = 0.0
         loop: Any = self
         loop._clock_resolution = _LOOK / 2  # what rounding may take from a large number
-        # Called before the clock jumps: waits for input that is on its way from other processes.
-        self.wait_for_others: Callable[[], None] | None = None
 
     def time(self) -> float:
         self._now += _LOOK
@@ -78,8 +76,6 @@ class FakeClockLoop(asyncio.SelectorEventLoop):
         while scheduled and scheduled[0].cancelled():
             heapq.heappop(scheduled)._scheduled = False
             loop._timer_cancelled_count -= 1
-        if not loop._ready and scheduled and self.wait_for_others is not None:
-            self.wait_for_others()
         if not loop._ready and scheduled:
             # asyncio reads the clock twice before it fires timers. So only this timer is due then.
             self._now = max(self._now, scheduled[0].when() - 2 * _LOOK)

@@ -27,14 +27,13 @@ from returns.result import Failure, Result, Success
 from typing_extensions import override
 
 from effactor import Actor, ActorRef, ActorSystem, Message, free_signal, program, virtual
-from effactor.interpreters import Durable, MemoryBroker, RedisMailbox
+from effactor.interpreters import Durable, MemoryBroker, RedisMailbox, simulate
 from effactor.stream_agents import App, StreamT
-from effactor.topics import Codec, Subscription, topic
+from effactor.topics import Codec, topic
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
-    from remote.conftest import Connect, Run
 
 pytestmark = pytest.mark.process  # asyncpg is not in the dependency group `test`
 
@@ -326,17 +325,15 @@ async def through_a_topic(message: Any, _file: Path) -> Any:
 
 
 async def through_an_ask(message: Any, _file: Path) -> Any:
-    model = RedisModel()
-    return await ask_over_redis(message, lambda: RedisBroker(model))
+    async def scenario() -> Any:
+        mailbox = RedisMailbox("redis://localhost", "opener")
+        async with ActorSystem("shop", codec=CODEC) as shop, ActorSystem("web", codec=CODEC) as web:
+            await shop.spawn(actor_that_replies_with_the_value(message.__class__), mailbox=mailbox)
+            return await web.ask(ActorRef[Any].at(mailbox.address), message)
 
-
-async def ask_over_redis(message: Any, connect: Connect) -> Any:
-    async with (
-        ActorSystem("shop", broker=connect(), codec=CODEC) as shop,
-        ActorSystem("web", broker=connect(), codec=CODEC) as web,
-    ):
-        await shop.spawn(actor_that_replies_with_the_value(message.__class__), "opener")
-        return await web.ask(ActorRef[Any].at("redis://localhost/shop/opener"), message, timeout=30)
+    run = await asyncio.to_thread(simulate, scenario)  # its mailbox encodes as the real one does
+    assert run.error is None
+    return run.value
 
 
 @pytest.mark.parametrize(
@@ -352,25 +349,6 @@ async def test_each_kind_of_value_arrives_exactly_on_each_way(
     assert repr(arrived) == repr(expected)  # which shows the class of each part
     if name not in ("nan", "exception"):  # they equal nothing
         assert arrived == expected  # which compares secrets, too
-
-
-def test_one_registration_serves_asks_mailboxes_and_topics_over_redis(run: Run) -> None:
-    message = MESSAGES["registered"](EURO)
-    prices = topic("prices", Money)
-
-    async def scenario(connect: Connect) -> list[Any]:
-        arrived = [await ask_over_redis(message, connect)]
-        broker = connect()
-        async with ActorSystem("bank", broker=broker, codec=CODEC) as system:
-            opener = actor_that_replies_with_the_value(message.__class__)
-            ref = await system.spawn(opener, mailbox=RedisMailbox(broker, "opener"))
-            arrived.append(await ref.ask(message, timeout=30))
-            received = system.messages(Subscription(prices, group="billing"))
-            await system.publish(prices, EURO)
-            arrived.append(await anext(aiter(received)))
-        return arrived
-
-    assert run(scenario) == [EURO] * 3
 
 
 async def test_one_registration_serves_the_events_replies_and_tables_of_an_app() -> None:

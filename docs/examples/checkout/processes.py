@@ -1,8 +1,8 @@
 """Runs each actor of the shop in its own process: `python processes.py inventory`.
 
-If a process crashes, the reply is lost, and the sender repeats its message. The actor may have
-handled the message before the crash. So each actor stores its state and the id of the order in one
-transaction, and ignores an id that it has already stored.
+If a process crashes, its mailbox delivers the current message again. The actor may have handled the
+message before the crash. So each actor stores its state and the id of the order in one transaction,
+and ignores an id that it has already stored.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from typing import Any
 
 import shop
 from effactor import Actor, ActorRef, handler, pure
-from effactor.interpreters import ActorSystem, RedisBroker
+from effactor.interpreters import ActorSystem, RedisMailbox
 from shop_actors import Cancel, Charge, NoStock, Payment, Record, Release, Reserve
 
 REDIS = os.environ.get("REDIS", "redis://localhost")
@@ -87,28 +87,25 @@ ACTORS: dict[str, Callable[[sqlite3.Connection], Actor[Any]]] = {
 }
 
 
-def connected(name: str) -> ActorSystem:
-    # A process counts as crashed if Redis gets no message from it for 2 seconds.
-    return ActorSystem(name, broker=RedisBroker(REDIS, session_timeout=2))
-
-
 async def serve(name: str) -> None:
     with closing(sqlite3.connect(FOLDER / f"{name}.sqlite")) as database:
         database.execute("PRAGMA journal_mode = WAL")  # several times faster, and equally safe
-        async with connected(name) as system:
-            await system.spawn(partial(ACTORS[name], database), name)
+        # If this process is killed, the next one takes its message over after 2 seconds.
+        mailbox = RedisMailbox(REDIS, name, lease=2)
+        async with ActorSystem(name) as system:
+            await system.spawn(partial(ACTORS[name], database), name, mailbox=mailbox)
             print("Ready", flush=True)
             await system.serve()
 
 
 def at(name: str) -> ActorRef[Any]:
-    return ActorRef.at(f"{REDIS}/{name}/{name}")  # the name of the system, and of the actor
+    return ActorRef.at(f"{REDIS}/{name}")  # the server, and the key of the mailbox
 
 
 async def checkout_all(lines: Iterable[str]) -> AsyncIterator[tuple[str, str]]:
     """Check out all orders like `shop.checkout_all`, with actors in other processes."""
     remote = pure(shop.Shop(at("inventory"), at("payment"), at("ledger")))
-    async with connected("checkout") as system:
+    async with ActorSystem("checkout") as system:
         async for happened in shop.checkout_all(system, lines, remote):
             yield happened
 

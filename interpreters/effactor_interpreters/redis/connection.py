@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
@@ -168,11 +169,19 @@ class Connection:
                     raise self._connection_error(error) from None
                 raise
 
+    async def _connect(self) -> None:
+        connection = self._settings.new_connection()
+        self._connection = connection
+        await connection.connect()
+        # A server that wants a password says so only to a short command.
+        await connection.send_packed_command(self._pack(("PING",)), check_health=False)
+        with suppress(self._errors.NoPermissionError):
+            await connection.read_response(disconnect_on_error=False)
+        self.has_connected = True
+
     async def _exchange(self, commands: Sequence[Command], replies: list[Any]) -> None:
         if self._connection is None:
-            self._connection = self._settings.new_connection()
-            await self._connection.connect()
-            self.has_connected = True
+            await self._connect()
         connection = self._connection
         packed = b"".join(map(self._pack, commands))
         await connection.send_packed_command(packed, check_health=False)

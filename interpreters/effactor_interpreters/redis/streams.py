@@ -29,6 +29,7 @@ GROUP: Final = "actors"
 _BLOCK_MILLISECONDS: Final = 1000
 _MIN_BLOCK_MILLISECONDS: Final = 10
 _PAGE: Final = 100
+_END: Final = 2**63  # a position behind all entries
 _REPLY_SECONDS: Final = 300
 """For how long the replies to a client are kept after the last one, if the client is gone."""
 
@@ -200,6 +201,10 @@ class StreamReader:
             if "NOGROUP" not in str(error) and "no such key" not in str(error):
                 raise
             await self._create_group()
+        # It reads nothing, but shows at once if the user may not read.
+        await self._call(
+            ("XREADGROUP", "GROUP", GROUP, self._name, "COUNT", 1, "STREAMS", key, _END)
+        )
         if self._maxlen is None:
             await self._call(("DEL", _maxlen_key(key)))
         else:

@@ -358,8 +358,8 @@ class System:
         if cell is None:
             if ref.path.startswith("/"):
                 return None
-            # It is an address, such as redis://host/key. A host has a part that sends it home.
-            return self.parts.resolve(ref) or self.world.redis_clients(self).resolve(ref)
+            # It is an address, such as redis://host/key.
+            return self.world.redis_clients(self).resolve(ref)
         return cell if ref.incarnation in {None, cell.ref.incarnation} else None
 
     def at(self, path: str) -> Cell | None:

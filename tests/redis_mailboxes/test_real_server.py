@@ -1,0 +1,392 @@
+"""A `RedisMailbox` on a real server, with processes that are killed and paused, and outages."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+import mailbox_worker
+import pytest
+import redis.asyncio
+from mailbox_worker import LEASE, Job, Worker, new_key
+from redis_servers import Proxy, RedisServer, free_port
+from waiting import eventually, until
+
+from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor.errors import ServerFull
+from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
+from effactor_interpreters.redis import clients
+
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+pytestmark = pytest.mark.process
+
+StartRedis: TypeAlias = Callable[..., RedisServer]
+StartProxy: TypeAlias = Callable[[int], Proxy]
+StartWorker: TypeAlias = "Callable[[str, str], Popen[str]]"
+
+
+@pytest.fixture
+def start_worker() -> Iterator[StartWorker]:
+    """Start a worker process for a URL and a key."""
+    with ExitStack() as stack:
+
+        def start(url: str, key: str) -> Popen[str]:
+            command = [sys.executable, mailbox_worker.__file__, url, key]
+            pipe = subprocess.PIPE
+            process = stack.enter_context(
+                subprocess.Popen(command, stdin=pipe, stdout=pipe, encoding="utf-8")
+            )
+            stack.callback(process.kill)
+            assert process.stdout is not None
+            assert process.stdout.readline() == "ready\n"
+            return process
+
+        yield start
+
+
+async def next_id(process: Popen[str]) -> str:
+    """Wait until a worker process begins a job, and return its id."""
+    assert process.stdout is not None
+    line: str = await asyncio.to_thread(process.stdout.readline)
+    return line.strip()
+
+
+def length(server: RedisServer, key: str) -> int:
+    return int(server.do("XLEN", key).removeprefix(b":"))
+
+
+def count_of(server: RedisServer, script: str, key: str) -> int:
+    return int(server.do("EVAL", f"return {script}", 1, key).removeprefix(b":"))
+
+
+def consumers(server: RedisServer, key: str) -> int:
+    return count_of(server, "#redis.call('XINFO', 'CONSUMERS', KEYS[1], 'actors')", key)
+
+
+def claims(server: RedisServer, key: str) -> int:
+    return count_of(server, "redis.call('XPENDING', KEYS[1], 'actors')[1]", key)
+
+
+# ------------------------------------------------------------ processes
+
+
+async def test_the_message_of_a_killed_process_comes_again_before_later_ones(
+    redis_server: RedisServer, start_worker: StartWorker
+) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key(), lease=LEASE)
+    process = start_worker(redis_server.url, mailbox.key)
+    worker = Worker()
+    async with ActorSystem() as system:
+        ref = ActorRef[Job].at(mailbox.address)
+        reply = ref.ask_nowait(Job("hold"))
+        await ref.tell(Job("next"))
+        held_id = await next_id(process)
+        process.kill()
+        await system.spawn(lambda: worker, mailbox=mailbox)
+        assert await reply == "HOLD"
+        await eventually(lambda: worker.names, ["hold", "next"])
+    assert worker.ids[0] == held_id
+    assert length(redis_server, mailbox.key) == 0
+    assert consumers(redis_server, mailbox.key) == 0
+
+
+async def test_a_paused_process_loses_its_message_and_works_again_afterwards(
+    redis_server: RedisServer, start_worker: StartWorker
+) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key(), lease=LEASE)
+    process = start_worker(redis_server.url, mailbox.key)
+    async with ActorSystem() as system:
+        ref = ActorRef[Job].at(mailbox.address)
+        reply = ref.ask_nowait(Job("hold"))
+        await next_id(process)
+        process.send_signal(signal.SIGSTOP)
+        other = await system.spawn(Worker, mailbox=mailbox)
+        assert await reply == "HOLD"
+        await other.stop()
+        await other.join()
+        process.send_signal(signal.SIGCONT)
+        assert process.stdin is not None
+        process.stdin.close()  # so its handler ends, and replies a second time
+        assert await ref.ask(Job("next")) == "of the process"
+        process.terminate()
+        assert await asyncio.to_thread(process.wait) == 0
+    assert length(redis_server, mailbox.key) == 0
+
+
+async def test_a_blocking_handler_is_not_repeated_within_its_lease(
+    redis_server: RedisServer,
+) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key(), lease=20)
+    is_blocking = threading.Event()
+    may_finish = threading.Event()
+
+    class Blocking(Actor[Job]):
+        @handler
+        def job(self, message: Job) -> str:
+            is_blocking.set()
+            may_finish.wait()
+            return message.name
+
+    async def block() -> str:
+        async with ActorSystem() as system:
+            ref = await system.spawn(Blocking, mailbox=mailbox)
+            return await ref.ask(Job("blocks"))
+
+    def searches() -> int:
+        calls = redis_server.info("cmdstat_xpending").removeprefix("calls=").partition(",")[0]
+        return int(calls)
+
+    other = Worker()
+    async with ActorSystem() as system:
+        idle = await system.spawn(lambda: other, mailbox=mailbox)
+        await idle.tell(Job("wait"))  # so the next message goes to the blocking actor
+        await until(lambda: other.names)
+        blocking = asyncio.create_task(asyncio.to_thread(asyncio.run, block()))
+        try:
+            await until(is_blocking.is_set)
+            other.may_finish.set()
+            before = searches()
+            await until(lambda: searches() >= before + 2)  # for claims to take over
+        finally:
+            may_finish.set()
+        assert await blocking == "blocks"
+    assert other.names == ["wait"]
+
+
+async def test_forked_workers_get_only_their_own_replies(redis_server: RedisServer) -> None:
+    key = new_key()
+    script = f"import mailbox_worker; mailbox_worker.ask_in_forks({redis_server.url!r}, {key!r})"
+    environment = os.environ | {"PYTHONPATH": str(Path(mailbox_worker.__file__).parent)}
+    async with ActorSystem() as system:
+        await system.spawn(Worker, mailbox=RedisMailbox(redis_server.url, key))
+        child = await asyncio.create_subprocess_exec(sys.executable, "-c", script, env=environment)
+        assert await child.wait() == 0
+
+
+# ------------------------------------------------------------ what the server holds
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [("odd", "field"), ("type", "str", "data", "{"), ("data", '"a"', "options", "[1]")],
+)
+async def test_a_malformed_entry_is_a_dead_letter_and_stops_nothing(
+    redis_server: RedisServer, fields: tuple[str, ...]
+) -> None:
+    key = new_key()
+    redis_server.do("XADD", key, "*", *fields)
+    async with ActorSystem() as system:
+        ref = await system.spawn(Worker, mailbox=RedisMailbox(redis_server.url, key))
+        assert await ref.ask(Job("after")) == "AFTER"
+    stored_fields = "#redis.call('XRANGE', KEYS[1], '-', '+')[1][2]"
+    assert count_of(redis_server, stored_fields, f"{key}:dead-letters") == len(fields) + 2
+
+
+async def test_a_backlog_is_read_in_pieces(redis_server: RedisServer) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key())
+    worker = Worker()
+    async with ActorSystem() as system:
+        ref = mailbox.ref(system)
+        await asyncio.gather(*(ref.tell(Job("wait")) for _ in range(250)))
+        await system.spawn(lambda: worker, mailbox=mailbox)
+        await until(lambda: worker.names)
+        assert claims(redis_server, mailbox.key) == 1
+        worker.may_finish.set()
+        await eventually(lambda: len(worker.names), 250)
+
+
+async def test_only_the_stream_stays_after_a_shutdown(start_redis: StartRedis) -> None:
+    server = start_redis()
+    async with ActorSystem() as system:
+        ref = await system.spawn(Worker, mailbox=RedisMailbox(server.url, "jobs"))
+        await ref.ask(Job("a"))
+        lifetime = "redis.call('TTL', redis.call('KEYS', KEYS[1])[1])"
+        assert count_of(server, lifetime, "effactor:replies:*") > 0  # in case of a crash
+    assert server.do("DBSIZE") == b":1"
+    assert length(server, "jobs") == 0
+    assert consumers(server, "jobs") == 0
+    await eventually(lambda: server.info("connected_clients"), "1")
+
+
+async def test_a_full_server_refuses_a_tell_and_can_be_drained(start_redis: StartRedis) -> None:
+    server = start_redis()
+    mailbox = RedisMailbox(server.url, "jobs", maxlen=100)
+    worker = Worker()
+    async with ActorSystem() as system:
+        await system.spawn(Worker, mailbox=mailbox)
+    async with ActorSystem() as system:
+        ref = mailbox.ref(system)
+        server.do("XADD", "jobs", "*", "odd", "field")  # no dead letter can be stored for it
+        await ref.tell(Job("a"))
+        await ref.tell(Job("b"))
+        server.do("CONFIG", "SET", "maxmemory", 1)
+        with pytest.raises(ServerFull, match="out of memory"):
+            await ref.tell(Job("refused"))
+        with pytest.raises(ServerFull):
+            await ref.ask(Job("refused"))
+        await system.spawn(lambda: worker, mailbox=mailbox)
+        await eventually(lambda: worker.names, ["a", "b"])
+    assert length(server, "jobs") == 1
+
+
+async def test_a_tell_after_the_server_has_lost_its_data_is_stored(start_redis: StartRedis) -> None:
+    server = start_redis()
+    worker = Worker()
+    async with ActorSystem() as system:
+        ref = await system.spawn(lambda: worker, mailbox=RedisMailbox(server.url, "jobs"))
+        await ref.ask(Job("before"))
+        await eventually(lambda: length(server, "jobs"), 0)
+        server.do("FLUSHALL")
+        await ref.tell(Job("flushed"))
+        await until(lambda: "flushed" in worker.names)
+        server.stop()
+        server.start()
+        await ref.tell(Job("restarted"))
+        await until(lambda: "restarted" in worker.names)
+
+
+# ------------------------------------------------------------ outages
+
+
+async def test_a_short_outage_loses_no_message_and_no_reply(
+    redis_server: RedisServer, start_proxy: StartProxy
+) -> None:
+    proxy = start_proxy(redis_server.port)
+    key = new_key()
+    worker = Worker()
+    async with ActorSystem() as system:
+        ref = await system.spawn(lambda: worker, mailbox=RedisMailbox(proxy.url, key, lease=1000))
+        reply = ref.ask_nowait(Job("wait"))
+        await until(lambda: worker.names)
+        await ref.tell(Job("read unseen"))
+        # From now on the server runs the commands, and this process does not learn of it.
+        proxy.silence(only_replies=True)
+        worker.may_finish.set()
+        await eventually(lambda: length(redis_server, key), 1)
+        proxy.refuses = True
+        proxy.cut()
+        connections = proxy.connections
+        told = asyncio.create_task(ref.tell(Job("told meanwhile")))
+        await until(lambda: proxy.connections > connections + 5)
+        proxy.refuses = False
+        await told
+        assert await reply == "WAIT"
+        await eventually(lambda: worker.names, ["wait", "read unseen", "told meanwhile"])
+
+
+async def test_a_tell_fails_in_a_long_outage(
+    start_redis: StartRedis, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(clients, "SEND_TIMEOUT", 0.2)
+    server = start_redis()
+    async with ActorSystem() as system:
+        ref = RedisMailbox(server.url, "jobs").ref(system)
+        await ref.tell(Job("a"))
+        server.stop()
+        with pytest.raises(ConnectionError, match="cannot use Redis"):
+            await ref.tell(Job("b"))
+        ref.tell_nowait(Job("c"))
+        await eventually(lambda: [each.message for each in system.dead_letters], [Job("c")])
+
+
+async def test_after_a_failover_the_new_primary_is_found(
+    start_redis: StartRedis, start_proxy: StartProxy
+) -> None:
+    old = start_redis()
+    new = start_redis()
+    new.follow(old.port)
+    name = start_proxy(old.port)
+    async with ActorSystem() as system:
+        ref = await system.spawn(Worker, mailbox=RedisMailbox(name.url, "jobs"))
+        assert await ref.ask(Job("before")) == "BEFORE"
+        name.target = new.port  # the open connections still lead to the old one
+        await asyncio.to_thread(old.hand_over, new)
+        assert await ref.ask(Job("after")) == "AFTER"
+
+
+# ------------------------------------------------------------ wrong servers and permissions
+
+
+async def test_a_wrong_url_is_an_error_at_the_call() -> None:
+    url = f"redis://:secret@127.0.0.1:{free_port()}"
+    mailbox = RedisMailbox(url, "jobs")
+    async with ActorSystem() as system, asyncio.timeout(clients.SEND_TIMEOUT / 2):
+        ref = ActorRef[Job].at(mailbox.address)
+        with pytest.raises(ConnectionError, match=r"redis://127\.0\.0\.1"):
+            await ref.tell(Job("a"))
+        with pytest.raises(ConnectionError):
+            await ref.ask(Job("a"))
+        with pytest.raises(ConnectionError) as caught:
+            await system.spawn(Worker, mailbox=mailbox)
+    assert "secret" not in repr(caught.value)
+
+
+def permissions_of_the_guide() -> list[str]:
+    guide = Path(__file__).parents[2] / "docs/production/redis-mailboxes.md"
+    _, _, rest = guide.read_text(encoding="utf-8").partition("redis-cli acl setuser ")
+    command, _, _ = rest.partition("```")
+    return command.replace("\\", "").replace("'", "").split()
+
+
+async def test_a_password_is_given_once_and_the_permissions_of_the_guide_suffice(
+    start_redis: StartRedis, caplog: pytest.LogCaptureFixture
+) -> None:
+    server = start_redis()
+    assert server.do("ACL", "SETUSER", *permissions_of_the_guide()) == b"+OK"
+    server.do("ACL", "SETUSER", "default", "off")
+    mailbox = RedisMailbox(server.url.replace("//", "//shop:secret@"), "shop:jobs", maxlen=10)
+    address = ActorRef[Job].at(mailbox.address)
+    async with ActorSystem() as shop, ActorSystem() as web:
+        await shop.spawn(Worker, mailbox=mailbox)
+        with pytest.raises(PermissionError, match=r"\.ref\(system\)"):
+            await web.tell(address, Job("a"))
+        assert mailbox.ref(web) == address
+        assert await web.ask(address, Job("a")) == "A"
+    assert not caplog.text
+
+
+async def test_a_refused_command_is_a_clear_error(start_redis: StartRedis) -> None:
+    server = start_redis()
+    server.do("SET", "text", "of another program")
+    async with ActorSystem() as system:
+        with pytest.raises(OSError, match="has refused a command: WRONGTYPE"):
+            await ActorRef[Job].at(f"{server.url}/text").tell(Job("a"))
+        server.do("ACL", "SETUSER", "default", "-xreadgroup")
+        with pytest.raises(OSError, match=r"(?i)has refused a command: .*xreadgroup"):
+            await system.spawn(Worker, mailbox=RedisMailbox(server.url, "jobs"))
+
+
+async def test_the_options_of_a_client_do_not_matter(redis_server: RedisServer) -> None:
+    client: Any = redis.asyncio.Redis(
+        unix_socket_path=redis_server.path, db=3, decode_responses=True, socket_timeout=0.001
+    )
+    mailbox = RedisMailbox(client, new_key())
+    async with ActorSystem() as system:
+        await system.spawn(Worker, mailbox=mailbox)
+        assert await ActorRef[Job].at(mailbox.address).ask(Job("a")) == "A"
+    await client.aclose()
+
+
+# ------------------------------------------------------------ the registry
+
+
+async def test_the_registry_store_is_a_set_of_the_active_ids(redis_server: RedisServer) -> None:
+    key = new_key()
+    store = RedisRegistryStore(redis_server.url, key)
+    async with ActorSystem() as first, ActorSystem() as second:
+        registry = VirtualActorRegistry(first, store)
+        await asyncio.gather(*(registry.ask(Worker, name, Job("a")) for name in "ab"))
+        assert redis_server.do("SISMEMBER", key, "mailbox_worker.Worker/a") == b":1"
+        known = await VirtualActorRegistry(second, store).known_ids()
+        assert [each.id for each in known] == ["a", "b"]
+    assert await store.list_all() == []
