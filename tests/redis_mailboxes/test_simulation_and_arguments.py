@@ -10,9 +10,11 @@ import pytest
 import redis
 from effort import SEED, scaled
 from mailbox_worker import Job, Worker
+from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_tell, handler
 from effactor.interpreters import (
+    Durable,
     Faults,
     RedisMailbox,
     RedisRegistryStore,
@@ -84,6 +86,42 @@ def test_a_message_that_always_crashes_its_actor_becomes_a_dead_letter() -> None
     simulate(scenario, max_delay=0)
     assert names == ["wait", "wait"]
     assert reasons == ["none of its 2 attempts has finished"]
+
+
+def test_the_message_of_a_killed_replica_comes_again_after_its_lease() -> None:
+    async def scenario(sim: Simulation) -> None:
+        clock = asyncio.get_running_loop().time
+        first = Worker()
+        second = Worker()
+        second.may_finish.set()
+        async with ActorSystem("first") as system, Durable(system, "runs.db", []):
+            await system.spawn(lambda: first, mailbox=MAILBOX)
+            reply = sim.system.ask(JOBS, Job("wait"), timeout=100)
+            asking = asyncio.create_task(reply)
+            await until(lambda: first.names)
+            sim.kill_replica(system)
+        killed_at = clock()
+        await sim.system.spawn(lambda: second, mailbox=MAILBOX)
+        assert await asking == "WAIT"
+        assert clock() - killed_at > MAILBOX.lease - 2
+
+    assert simulate(scenario, max_delay=0).error is None
+
+
+class Forwarder(Actor[Job]):
+    @handler
+    async def forward(self, message: Job) -> str:
+        return str(await JOBS.ask(message))
+
+
+def test_an_actor_on_a_host_has_a_mailbox_and_asks_an_address() -> None:
+    async def scenario(sim: Simulation) -> None:
+        await sim.system.spawn(Worker, mailbox=MAILBOX)
+        mailbox = RedisMailbox("redis://localhost", "forwarded")
+        await sim.system.spawn(Forwarder, mailbox=mailbox, dispatcher="process")
+        assert await ActorRef[Job].at(mailbox.address).ask(Job("a")) == "A"
+
+    assert simulate(scenario, max_delay=0).error is None
 
 
 def test_a_dry_run_shows_the_address() -> None:

@@ -169,7 +169,7 @@ class Connection:
                     raise self._connection_error(error) from None
                 raise
 
-    async def _connect(self) -> None:
+    async def _connect(self) -> Any:
         connection = self._settings.new_connection()
         self._connection = connection
         await connection.connect()
@@ -178,11 +178,10 @@ class Connection:
         with suppress(self._errors.NoPermissionError):
             await connection.read_response(disconnect_on_error=False)
         self.has_connected = True
+        return connection
 
     async def _exchange(self, commands: Sequence[Command], replies: list[Any]) -> None:
-        if self._connection is None:
-            await self._connect()
-        connection = self._connection
+        connection = self._connection or await self._connect()
         packed = b"".join(map(self._pack, commands))
         await connection.send_packed_command(packed, check_health=False)
         for _ in commands:

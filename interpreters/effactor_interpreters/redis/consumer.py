@@ -176,7 +176,7 @@ class Consumer:
 
         It may be that of this actor before a crash, and later messages must not overtake it.
         """
-        ages = await self._reader.claim_ages()
+        ages: dict[bytes, float] = await self._reader.claim_ages()
         while ages and max(ages.values()) < self._lease:
             await asyncio.sleep(self._renewal_interval / 4)
             later = await self._reader.claim_ages()

@@ -208,7 +208,7 @@ class GroupConsumer:
         options = None
         if not cell.is_plain:
             _, key = entry
-            headers = dict(batch.headers_of(number), topic=batch.topic, key=key, lease=batch.lease)
+            headers = dict(batch.headers_of(number), topic=batch.topic, key=key)
             options = SendOptions(id=batch.id_of(number), headers=headers)
         asking = cell.ask(message, timeout=self._subscription.lease, options=options)
         # Only `MemoryBroker` keeps the context variables of the publisher with an entry.
