@@ -49,9 +49,9 @@ class Depot(Actor[int]):
         self.shipped: set[int] = set()
 
     @override
-    def on_receive(self, message: int) -> set[int]:
+    def on_receive(self, message: int) -> list[int]:
         self.shipped.add(message)
-        return self.shipped
+        return sorted(self.shipped)
 
 
 REDIS = "redis://localhost"  # in a simulation, its mailboxes are in memory
@@ -86,7 +86,7 @@ async def kept_but_not_told(*, tells_first: bool = False) -> None:
         )
         await orders.tell(1)
         await asyncio.sleep(1)
-        assert await depot.ask(2) == {1, 2}, "the order is kept, but never shipped"
+        assert await depot.ask(2) == [1, 2], "the order is kept, but never shipped"
 
 
 async def kept_but_not_told_fixed() -> None:
@@ -96,7 +96,7 @@ async def kept_but_not_told_fixed() -> None:
 # ---------------------------------------------------------------- a balance from another time
 
 deposits = topic("deposits", int, partitions=2)
-KEY = "Ada Lovelace"  # of the second partition, which a second member gets
+KEY = "Ada Lovelace"
 
 
 class Teller(Actor[int]):
@@ -124,7 +124,7 @@ async def partition_comes_back(*, reads: bool = False) -> None:
 
         async def deposit() -> None:
             await shop.publish(deposits, 5, key=KEY)
-            await asyncio.sleep(0.2)
+            await asyncio.sleep(2)  # the lease ends, so any member may take the partition
 
         await shop.spawn(partial(Teller, disk, reads=reads), "teller")
         await deposit()

@@ -106,6 +106,9 @@ class Inbox(ABC):
     async def connect(self) -> None:  # noqa: B027 - optional
         """Connect to the server of an inbox that `is_elsewhere`. An exception fails `spawn`."""
 
+    def started(self) -> None:  # noqa: B027 - optional
+        """Begin to take messages from the server, because the actor's `on_started` has ended."""
+
     def sweep(self, is_cancelled: Callable[[Queued], bool]) -> None:  # noqa: B027 - optional
         """Remove items that are no longer needed.
 

@@ -349,7 +349,7 @@ def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: An
     run(scenario)
 
 
-def test_who_takes_longer_than_its_lease_loses_the_message_to_a_greater_lease(run: Any) -> None:
+def test_who_takes_longer_than_its_lease_loses_the_message_to_another_member(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
         system, _ = await shop.process()
         await system.spawn(shop.clerk(lambda *_: shop.handled(1), lease=1, pause=spaced(9)), "slow")

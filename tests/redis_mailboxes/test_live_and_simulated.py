@@ -190,6 +190,17 @@ def test_the_workers_of_a_pool_handle_messages_at_the_same_time(run: Run) -> Non
     run(scenario)
 
 
+def test_an_actor_whose_handlers_overlap_takes_several_messages(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        worker = Worker()
+        await site.shop.spawn(lambda: worker, mailbox=site.mailbox(), concurrency=2)
+        await site.ref.tell(Job("wait"))
+        assert await site.ref.ask(Job("b")) == "B"
+        worker.may_finish.set()
+
+    run(scenario)
+
+
 def test_an_actor_that_is_stopped_releases_its_message_before_the_lease_ends(run: Run) -> None:
     async def scenario(site: Site) -> None:
         first = Worker()

@@ -12,7 +12,7 @@ from effort import SEED, scaled
 from mailbox_worker import Job, Worker
 from waiting import until
 
-from effactor import Actor, ActorRef, ActorSystem, free_ask, free_tell, handler
+from effactor import Actor, ActorRef, ActorSystem, free_ask, free_tell, handler, pool
 from effactor.interpreters import (
     Durable,
     Faults,
@@ -114,11 +114,12 @@ class Forwarder(Actor[Job]):
         return str(await JOBS.ask(message))
 
 
-def test_an_actor_on_a_host_has_a_mailbox_and_asks_an_address() -> None:
+@pytest.mark.parametrize("actor", [Forwarder, partial(Forwarder), pool(Forwarder, 2)])
+def test_an_actor_on_a_host_has_a_mailbox_and_asks_an_address(actor: Any) -> None:
     async def scenario(sim: Simulation) -> None:
         await sim.system.spawn(Worker, mailbox=MAILBOX)
         mailbox = RedisMailbox("redis://localhost", "forwarded")
-        await sim.system.spawn(Forwarder, mailbox=mailbox, dispatcher="process")
+        await sim.system.spawn(actor, mailbox=mailbox, dispatcher="process")
         assert await ActorRef[Job].at(mailbox.address).ask(Job("a")) == "A"
 
     assert simulate(scenario, max_delay=0).error is None

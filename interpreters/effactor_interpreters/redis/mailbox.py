@@ -24,6 +24,7 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 
 if TYPE_CHECKING:
+    from effactor.actors._actor import Actor
     from effactor.topics._codecs import Codec
     from effactor_interpreters.redis.connection import Settings
     from effactor_interpreters.redis.server import Reader
@@ -134,31 +135,29 @@ class _RedisInbox(Inbox):
     def serve(self, actor: Cell) -> None:
         self._cell = actor
         self._client = clients_of(actor.system).client(self._settings.url, self._settings)
+        self._codec = _codec_for(actor)
 
-    def _codec(self) -> Codec:
-        """Return the codec for the types that the handlers declare; of a pool, the workers'."""
-        cell = self._cell
-        router = cell.own_router
-        behavior = cell.behavior if router is None else router.behavior
-        return codec_of(behavior.message_types, encoding_of(cell.system).codec)
+    def _new_reader(self) -> Reader:
+        mailbox = self._mailbox
+        name = self._cell.system.world.identity()
+        return self._client.server.reader(mailbox.key, name, mailbox.lease, mailbox.capacity)
 
     @override
     async def connect(self) -> None:
-        cell = self._cell
-        mailbox = self._mailbox
-        readers = [
-            self._client.server.reader(
-                mailbox.key, cell.system.world.identity(), mailbox.lease, mailbox.capacity
-            )
-            for _ in range(self._concurrency())
-        ]
+        reader = self._new_reader()
         try:
-            await readers[0].join()
-        except BaseException:
-            await readers[0].close()
-            raise
-        for reader in readers:
-            self._start_consumer(reader)
+            await reader.join()
+            await reader.leave(None)
+        finally:
+            await reader.close()
+
+    @override
+    def started(self) -> None:
+        if self._is_closed or self._cell.system.closing:
+            return
+        self._codec = _codec_for(self._cell)
+        for _ in range(self._concurrency()):
+            self._start_consumer()
 
     def _concurrency(self) -> int:
         router = self._cell.own_router
@@ -166,15 +165,14 @@ class _RedisInbox(Inbox):
             return 1
         return min(router.at_once or _MAX_CONSUMERS, _MAX_CONSUMERS)
 
-    def _start_consumer(self, reader: Reader) -> None:
+    def _start_consumer(self) -> None:
         cell = self._cell
         mailbox = self._mailbox
+        reader = self._new_reader()
         consumer = Consumer(
-            cell, reader, self._codec(), lease=mailbox.lease, max_attempts=mailbox.max_attempts
+            cell, reader, self._codec, lease=mailbox.lease, max_attempts=mailbox.max_attempts
         )
         self._consumers.append(consumer)
-        if self._is_closed or cell.system.closing:
-            consumer.stop()
         running = clients_of(cell.system).consumers
         task = start_task(cell.system, consumer.run(), f"consumer of {mailbox.key}")
         running[task] = consumer.stop
@@ -188,7 +186,7 @@ class _RedisInbox(Inbox):
             return None
         stored: asyncio.Future[None] = self._cell.system.loop.create_future()
         outcome = stored if envelope.reply is None else envelope.reply
-        self._client.send(self._mailbox.key, self._codec(), envelope, outcome)
+        self._client.send(self._mailbox.key, self._codec, envelope, outcome)
         if outcome is not stored:
             stored.set_result(None)  # an ask learns of errors through its reply
         return stored
@@ -208,3 +206,15 @@ class _RedisInbox(Inbox):
     @override
     def __len__(self) -> int:
         return len(self._claimed)
+
+
+def _codec_for(cell: Cell) -> Codec:
+    """Return the codec for the types that an actor's handlers declare.
+
+    Those of a pool's workers, and of an object on a host, are known only when it has started.
+    """
+    router = cell.own_router
+    handling = cell if router is None else next(iter(router.routees), cell)
+    actor = handling.actor
+    kind: type[Actor[Any]] = getattr(actor, "__effactor_placed__", type(actor))
+    return codec_of(kind.__effactor_behavior__.message_types, encoding_of(cell.system).codec)

@@ -70,15 +70,14 @@ def start(cell: Cell, _start: object) -> Steps[None]:
     """Run `on_started`; if it raises, the actor stops and its spawner learns why."""
     cell.extras.starting = False
     activation = activation_of(cell)
+    inbox = inbox_at_server(cell)
     try:
         if activation is not None:
             yield from activation.arriving()
-        if cell.own_router is not None:
-            yield from cell.own_router.begin()
-        # After the workers of a pool have started, because they know the types of its messages.
-        inbox = inbox_at_server(cell)
         if inbox is not None:
             yield from cell.finish(inbox.connect())
+        if cell.own_router is not None:
+            yield from cell.own_router.begin()
         yield from restore(cell)
         for middleware in middlewares_of(cell):
             yield from cell.finish(middleware.on_started(cell.ref))
@@ -99,6 +98,8 @@ def start(cell: Cell, _start: object) -> Steps[None]:
             raise as_raised(cell, replies.START_OF, error) from error
         raise
     cell.mark_started()
+    if inbox is not None:
+        inbox.started()
 
 
 def end_work(cell: Cell, request: EndWork) -> Steps[None]:
