@@ -130,6 +130,7 @@ async def partition_comes_back(*, reads: bool = False) -> None:
         await deposit()
         # For a moment another process has a teller, too, as in a deployment that is taken back.
         other = await web.spawn(partial(Teller, disk, reads=reads), "teller")
+        await asyncio.sleep(0.2)
         await deposit()
         await other.stop()
         await asyncio.sleep(0.2)
