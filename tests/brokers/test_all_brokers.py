@@ -1,8 +1,8 @@
 """The promises of every broker, as in docs/actors/publish-and-subscribe.md.
 
 A new broker joins `BROKERS`. Kafka runs by the real clock, so these scenarios wait for conditions.
-What only memory and Redis promise, or what needs a virtual clock, is in test_brokers.py and
-test_dead_letters.py.
+What only the broker in memory promises, or what needs a virtual clock, is in
+test_brokers.py and test_dead_letters.py.
 """
 
 from __future__ import annotations
@@ -18,12 +18,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from kafka_servers import new_name
-from redis_servers import VirtualTime, new_prefix
 from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, handler, pool
-from effactor.interpreters import KafkaBroker, MemoryBroker, RedisBroker, RedisModel
+from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.schedules import spaced
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Output
@@ -34,8 +33,8 @@ if TYPE_CHECKING:
     from effactor.topics import Broker, Topic
     from effactor.topics._broker import Batch, Member
 
-BROKERS: Final = ["memory", "encoded", "redis-model", "redis", "kafka"]
-SERVERS: Final = {"redis": "redis_server", "kafka": "kafka_server"}
+BROKERS: Final = ["memory", "encoded", "kafka"]
+SERVERS: Final = {"kafka": "kafka_server"}
 CUSTOMERS: Final = "abcdg"  # on each broker, they are in all three partitions
 
 
@@ -136,9 +135,6 @@ def run(request: pytest.FixtureRequest) -> Callable[[Callable[[Shop], Any]], Non
         connect: Callable[[], Broker]
         if name == "kafka":
             connect = partial(KafkaBroker, server.address, start="now")  # as the others do
-        elif name.startswith("redis"):
-            at = VirtualTime(server) if server else RedisModel()
-            connect = partial(RedisBroker, at, prefix=new_prefix(), session_timeout=60)
         else:
             connect = repeat(MemoryBroker(encode=name == "encoded")).__next__
         async with AsyncExitStack() as stack:
@@ -353,7 +349,7 @@ def test_a_message_that_ends_whoever_handles_it_is_a_dead_letter_at_last(run: An
     run(scenario)
 
 
-def test_who_takes_longer_than_its_lease_loses_the_message_to_a_greater_lease(run: Any) -> None:
+def test_who_takes_longer_than_its_lease_loses_the_message_to_another_member(run: Any) -> None:
     async def scenario(shop: Shop) -> None:
         system, _ = await shop.process()
         await system.spawn(shop.clerk(lambda *_: shop.handled(1), lease=1, pause=spaced(9)), "slow")
@@ -363,7 +359,6 @@ def test_who_takes_longer_than_its_lease_loses_the_message_to_a_greater_lease(ru
         await shop.handled(2)
         order = [("begins", "slow"), ("begins", "quick"), ("ends", "quick"), ("ends", "slow")]
         assert [line[:2] for line in shop.log[:4]] == order
-        assert shop.contexts[1].headers["lease"] > shop.contexts[0].headers["lease"]
         assert not system.dead_letters
 
     run(scenario)

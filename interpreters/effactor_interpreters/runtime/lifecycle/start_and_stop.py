@@ -38,9 +38,6 @@ _OBJECT_NEW: Final[object] = object.__new__
 
 def run_last_hook(cell: Cell, name: str, *args: object) -> Steps[None]:
     """Run a hook of an instance that ends; what it raises is logged, and changes nothing."""
-    activation = activation_of(cell)
-    if activation is not None and not activation.is_owner():
-        return  # it would save its state over that of the next instance
     try:
         hook = getattr(cell.actor, name)
         yield from cell.finish(hook(*args))
@@ -73,10 +70,10 @@ def start(cell: Cell, _start: object) -> Steps[None]:
     """Run `on_started`; if it raises, the actor stops and its spawner learns why."""
     cell.extras.starting = False
     activation = activation_of(cell)
+    inbox = inbox_at_server(cell)
     try:
         if activation is not None:
             yield from activation.arriving()
-        inbox = inbox_at_server(cell)
         if inbox is not None:
             yield from cell.finish(inbox.connect())
         if cell.own_router is not None:
@@ -101,6 +98,8 @@ def start(cell: Cell, _start: object) -> Steps[None]:
             raise as_raised(cell, replies.START_OF, error) from error
         raise
     cell.mark_started()
+    if inbox is not None:
+        inbox.started()
 
 
 def end_work(cell: Cell, request: EndWork) -> Steps[None]:
