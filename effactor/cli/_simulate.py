@@ -46,7 +46,7 @@ _RESET = click.option(
     "--strategy",
     default="portfolio",
     metavar="NAME",
-    help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or with a depth, as in 'pct(2)'.",
+    help=f"How to choose the schedules: {', '.join(STRATEGIES)}; or 'deviations(2)' for at most 2.",
 )
 @click.option(
     "--order",

@@ -300,10 +300,12 @@ def test_ctrl_c_ends_with_130(shell: Shell) -> None:
 
 
 def test_the_other_arguments_of_explore_are_options_too(shell: Shell) -> None:
-    result = shell.effactor("simulate", "race:fine", "--strategy", "pct(2)", "--budget", "60")
+    result = shell.effactor(
+        "simulate", "race:fine", "--strategy", "deviations(2)", "--budget", "60"
+    )
     assert result.status == 0
     assert result.err == ""
-    assert "pct(2), seed 0" in result.out
+    assert "deviations(2), seed 0" in result.out
     result = shell.effactor("simulate", "race:fine", "--max-steps", "2")
     assert result.status == 1
     assert result.out.startswith("Livelock: the run did not end after 2 steps")
@@ -329,7 +331,7 @@ def test_a_page_that_cannot_be_written_costs_nothing_else(shell: Shell) -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        (["--strategy", "pct(x)"], "strategy must be one of portfolio, "),
+        (["--strategy", "deviations(x)"], "strategy must be one of portfolio, "),
         (["--faults", "race:fine"], "faults must be Faults(...), as in Faults(crash=True), got <f"),
         (["--budget", "0"], "--budget"),
         (["--redact", "("], "'(' is not a regular expression"),

@@ -45,7 +45,7 @@ def test_a_fault_spares_who_expected_it(
     assert verdict.ok, str(verdict)
 
 
-@pytest.mark.parametrize("strategy", ["random", "pos", "pct", "deviations", "exhaustive"])
+@pytest.mark.parametrize("strategy", ["random", "pos", "deviations", "exhaustive"])
 @pytest.mark.parametrize(("kind", "wrong", "right", "conditions"), CASES[:2], ids=IDS[:2])
 def test_every_strategy_finds_faults(
     kind: str, wrong: Any, right: Any, conditions: dict[str, Any], strategy: str

@@ -99,14 +99,6 @@ def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
 
 
 @pytest.mark.search
-def test_no_floor_is_promised_where_faults_may_come_between() -> None:
-    assert explore(moving(Sender), 50, strategy="pct").floors
-    assert not explore(
-        moving(Sender), 50, strategy="pct", faults=Faults(None, duplicate=True), max_delay=0
-    ).floors
-
-
-@pytest.mark.search
 def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
     failure = explore(telling(again=False), faults=Faults(None, drop=True), max_delay=0).failure
     assert failure is not None

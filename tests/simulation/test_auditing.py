@@ -230,7 +230,7 @@ def test_runs_that_are_the_same_pass_with_clocks_chance_and_every_strategy() -> 
         drawn = random.Random().random(), random.random(), time.time(), os.urandom(3)
         return sim.run_all([free_ask(echo, (n, drawn)) for n in range(3)])
 
-    for strategy in ("portfolio", "random", "pct", "pos", "dpor", "exhaustive", "deviations"):
+    for strategy in ("portfolio", "random", "pos", "dpor", "exhaustive", "deviations"):
         assert explore(scenario, 40, strategy=strategy, audit=1).ok, strategy
 
 

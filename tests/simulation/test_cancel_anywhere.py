@@ -42,7 +42,7 @@ def test_a_search_reaches_the_start_each_await_and_first_of_all_none(strategy: s
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["random", "pos", "pct"])
+@pytest.mark.parametrize("strategy", ["random", "pos"])
 def test_random_strategies_spread_over_a_long_task(strategy: str) -> None:
     seen = outcomes(40, strategy=strategy, schedules=100)
     assert {each // 5 for each in seen if each <= 40} >= set(range(8))

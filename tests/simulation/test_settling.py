@@ -99,7 +99,7 @@ def test_what_holds_in_the_end_holds_beside_a_heartbeat(demand: Any, max_delay: 
     def scenario(sim: Simulation) -> None:
         demand(sim, sim.spawn(Heart, "heart"))
 
-    for strategy in ("random", "pct", "pos"):
+    for strategy in ("random", "pos"):
         verdict = explore(scenario, 20, max_delay=max_delay, strategy=strategy)
         assert verdict.ok, verdict
 

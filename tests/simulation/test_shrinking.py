@@ -101,7 +101,7 @@ def test_a_fault_that_plays_no_part_is_left_out() -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["random", "pos", "pct"])
+@pytest.mark.parametrize("strategy", ["random", "pos"])
 def test_one_fault_is_left_of_many(strategy: str) -> None:
     faults = Faults(4, crash=True, pause=True, delay=True, slow=True, partition=True)
     for seed in range(5):

@@ -270,21 +270,3 @@ def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> N
     found = outcomes("dpor")
     assert len(found) > 1
     assert found == outcomes("exhaustive")
-
-
-@pytest.mark.search
-def test_pct_starves_no_task_beside_a_callback_that_repeats_until_the_task_ends() -> None:
-    async def scenario() -> None:
-        loop = asyncio.get_running_loop()
-
-        def watch(task: asyncio.Task[None]) -> None:  # as anyio delivers a cancellation
-            if not task.done():
-                loop.call_soon(lambda: watch(task))
-
-        for _ in range(10):
-            task = asyncio.create_task(asyncio.sleep(0))
-            watch(task)
-            await task
-
-    verdict = explore(scenario, 20, strategy="pct", max_steps=500)
-    assert verdict.ok, verdict

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from effactor.interpreters import Simulation
 
-SAMPLING = ("random", "pos", "pct", "pct(2)", "portfolio")
+SAMPLING = ("random", "pos", "portfolio")
 ALL = (*SAMPLING, "deviations", "deviations(3)", "exhaustive", "dpor")
 
 
@@ -123,19 +123,6 @@ def test_the_verdict_of_dpor_names_its_assumption() -> None:
 
 
 @pytest.mark.search
-def test_pct_promises_a_probability() -> None:
-    verdict = explore(right, 200, strategy="pct(2)")
-    (floor,) = verdict.floors.values()
-    assert list(verdict.floors) == [2]
-    # 200 runs but the first, with at most 4 chains and 12 events, each 1 / (4 * 12).
-    assert 1 - (1 - 1 / 4 / 12) ** 199 <= floor < 1
-    assert "for depth 2" in str(verdict)
-    assert explore(right, 20, strategy="pct(2)").floors[2] < floor
-    assert sorted(explore(right, 200, strategy="pct").floors) == [1, 2, 3]
-    assert not explore(right, 200, strategy="random").floors
-
-
-@pytest.mark.search
 def test_deviations_stop_at_their_bound() -> None:
     verdict = explore(right, 10_000, strategy="deviations(2)")
     assert (verdict.bound, verdict.exhausted) == (2, False)
@@ -154,9 +141,11 @@ def test_a_timer_that_never_ends_starves_nobody(strategy: str) -> None:
     assert explore(heartbeat, 100, strategy=strategy, max_steps=400 if fair_soon else 5_000).ok
 
 
-@pytest.mark.parametrize("strategy", ["magic", "pct(0)", "pct(x)", "random(2)", 3, None])
+@pytest.mark.parametrize(
+    "strategy", ["magic", "deviations(0)", "deviations(x)", "random(2)", 3, None]
+)
 def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
-    with pytest.raises(ValueError, match="strategy must be one of portfolio, random, pos, pct"):
+    with pytest.raises(ValueError, match="strategy must be one of portfolio, random, pos, dev"):
         explore(right, strategy=strategy)
 
 

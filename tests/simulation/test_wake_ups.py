@@ -119,7 +119,7 @@ def test_whoever_wakes_or_cancels_a_task_and_lets_others_run_finds_that_it_resum
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["deviations", "pct", "portfolio"])
+@pytest.mark.parametrize("strategy", ["deviations", "portfolio"])
 def test_nobody_starves_while_another_counts_its_turns(strategy: str) -> None:
     async def scenario(_: Simulation) -> None:
         async def work() -> None:

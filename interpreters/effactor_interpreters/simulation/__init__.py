@@ -6,7 +6,7 @@ A package imports at run time only from those below it. From the top:
 * `shrinking`: the smallest failing run, and what its failure depends on
 * `scenario`: one run: `simulate`, `Simulation`, properties such as `always`
 * `reports`: a failure as text, as a sequence diagram, as an HTML page
-* `strategies`: which schedule to try next: random, PCT, POS, DPOR, systematic
+* `strategies`: which schedule to try next: random, POS, DPOR, systematic
 * `world`: virtual time, steps, the clocks of actors, when a run has settled, who waits for whom
 * `drivers`: what SQLAlchemy, asyncpg, psycopg, redis-py and aiosqlite need to run unchanged
 * `servers`: real Postgres and Redis behind the simulated network

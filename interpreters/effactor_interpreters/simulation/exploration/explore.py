@@ -244,9 +244,6 @@ class Verdict:
         hits: How often each `sometimes` was true, by name.
         strategy: The strategy.
         seed: The seed.
-        floors: The smallest probability of finding a bug, by its depth, if there is one. The depth
-            is the number of ordering constraints that cause the bug, as PCT counts them. Empty if
-            the strategy guarantees no probability.
         conditions: What could vary, and the faults that were allowed.
         injected: Number of faults in all runs, by kind, including faults that the scenario caused.
             A kind with 0 was allowed but never happened, so it is not tested.
@@ -268,7 +265,6 @@ class Verdict:
     hits: dict[str, int] = field(default_factory=dict[str, int])
     strategy: str = ""
     seed: int = 0
-    floors: dict[int, float] = field(default_factory=dict[int, float])
     conditions: Conditions = CALM
     injected: dict[str, int] = field(default_factory=dict[str, int])
     shared: tuple[str, ...] = ()
@@ -322,9 +318,6 @@ class Verdict:
             text += f"; tried all schedules with at most {plural(self.bound, 'deviation')}"
             text += " from the default order"
             text += " (a fault counts as a deviation)" if self.conditions.may_fail else ""
-        if self.floors and not self.exhausted:
-            least = ", ".join(f"{_percent(p)} for depth {d}" for d, p in self.floors.items())
-            text += f"; a bug would have been found with a probability of at least {least}"
         return text
 
 
@@ -357,12 +350,11 @@ def explore(
         schedules: Largest number of schedules to try, at least 1.
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
         strategy: How to choose the schedules. `"random"` chooses each event at random. `"pos"`
-            samples partial orders. `"pct"` gives random priorities to chains of messages, and
-            guarantees a probability of finding a bug. `"deviations"` tries schedules with few
-            deviations from the default order first. `"portfolio"` mixes these four, and also holds
-            back single tasks and requests. `"exhaustive"` tries all schedules. `"dpor"` tries one
-            schedule for each order of conflicting steps, which proves the same if actors share no
-            state. `"pct(2)"` and `"deviations(2)"` set the depth.
+            samples partial orders. `"deviations"` tries schedules with few deviations from the
+            default order first, and `"deviations(2)"` those with at most two. `"portfolio"` mixes
+            these three, and also holds back single tasks and requests. `"exhaustive"` tries all
+            schedules. `"dpor"` tries one schedule for each order of conflicting steps, which proves
+            the same if actors share no state.
         faults: The faults to inject, such as `Faults(budget=1, crash=True)`.
         order: The order of ready tasks. With `"any"`, any of them may resume next, as if each
             `await` could take a little longer. With `"asyncio"`, ready tasks, callbacks and due
@@ -517,8 +509,6 @@ def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
         hits=dict(found.hits),
         strategy=request.strategy,
         seed=request.trials.seed,
-        # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
-        floors={} if conditions.may_fail else found.floors,
         conditions=conditions,
         injected=dict.fromkeys(conditions.kinds, 0) | dict(found.injected),
         shared=found.shared,
@@ -558,10 +548,3 @@ def reach_in_words(out_of_reach: dict[str, float]) -> str:
     delay = f"max_delay={out_of_reach[names[0]]:.12g}"
     which = "it" if len(names) == 1 else "the first"
     return f"out of reach: {', '.join(names[:_NAMED])}{more}; {delay} reaches {which}"
-
-
-def _percent(probability: float) -> str:
-    """Write a probability, rounded down: it is a floor."""
-    percent = min(100 * probability, 99.0)
-    digits = 0 if percent >= 10 else max(1, 1 - math.floor(math.log10(percent)))  # noqa: PLR2004
-    return f"{math.floor(percent * 10**digits) / 10**digits:.{digits}f} %"

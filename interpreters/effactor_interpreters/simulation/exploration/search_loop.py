@@ -42,7 +42,6 @@ class SearchOutcome:
         drew: Whether programs drew at random.
         exhausted: Whether these schedules are all there are.
         bound: Deviations of which all schedules have been tried, if they are counted.
-        floors: Least probability with which a bug would have been found, by its depth.
         failing: The run that failed.
         unstable: Why the run that failed cannot be repeated; None if it can.
         draw: What was added to the seed of the run that failed.
@@ -61,7 +60,6 @@ class SearchOutcome:
     drew: bool = False
     exhausted: bool = False
     bound: int | None = None
-    floors: dict[int, float] = field(default_factory=dict[int, float])
     failing: Run[Any] | None = None
     unstable: BaseException | None = None
     draw: int = 0
@@ -123,7 +121,6 @@ def search(
                 break
     found.exhausted = plan.exhausted and not found.drew
     found.bound = plan.bound
-    found.floors = plan.floors()
     found.shared = plan.shared
     return found
 

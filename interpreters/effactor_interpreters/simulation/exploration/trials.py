@@ -90,7 +90,7 @@ class Trials:
 
     def plan(self, strategy: str) -> Strategy:
         """Make a strategy by its name."""
-        return strategy_of("explore", strategy, self.seed, reduces=self.conditions.reduces)
+        return strategy_of("explore", strategy, self.seed)
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
         """Run one schedule, within `guarded()`."""

@@ -38,7 +38,6 @@ class RecordedChoices:
         misaligned: Number of deviations and faults that it could not repeat.
         choices: The index taken at each choice.
         widths: The number of options at each choice.
-        events: Number of events that were possible in the run, whether they happened or not.
         moments: How often the run could have cancelled a task for `cancel_anywhere`.
         drew: Whether programs, handlers or faults drew random numbers from the run's seed.
         left_out: What a rule of thumb has kept from being chosen, in words.
@@ -55,7 +54,6 @@ class RecordedChoices:
         options, injector = world.options, world.injector
         self.choices: tuple[int, ...] = tuple(world.tape.choices)
         self.widths: list[int] = world.tape.widths
-        self.events: int = world.events
         self.moments: int = options.moments
         self.drew: bool = world.chance.was_drawn or (injector is not None and injector.drew)
         self.left_out: tuple[str, ...] = tuple(options.left_out)

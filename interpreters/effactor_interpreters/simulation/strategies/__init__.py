@@ -18,7 +18,6 @@ from effactor._quoting import quoted
 from effactor_interpreters.simulation.strategies.deviations import Deviations
 from effactor_interpreters.simulation.strategies.dpor import PartialOrderReduction
 from effactor_interpreters.simulation.strategies.exhaustive import Exhaustive
-from effactor_interpreters.simulation.strategies.pct import ProbabilisticConcurrencyTesting
 from effactor_interpreters.simulation.strategies.portfolio import Portfolio
 from effactor_interpreters.simulation.strategies.pos import PartialOrderSampling
 from effactor_interpreters.simulation.strategies.sampling import RandomWalk
@@ -32,34 +31,26 @@ STRATEGIES: Final[dict[str, Callable[[int], Strategy]]] = {
     "portfolio": Portfolio,
     "random": RandomWalk,
     "pos": PartialOrderSampling,
-    "pct": ProbabilisticConcurrencyTesting,
     "deviations": Deviations,
     "exhaustive": Exhaustive,
     "dpor": PartialOrderReduction,
 }
 
-_WITH_NUMBER: Final[dict[str, Callable[[int, int], Strategy]]] = {
-    "pct": ProbabilisticConcurrencyTesting,
-    "deviations": Deviations,
-}
 
-
-def strategy_of(where: str, name: Any, seed: int, *, reduces: bool = True) -> Strategy:
+def strategy_of(where: str, name: Any, seed: int) -> Strategy:
     """Make a strategy.
 
     Args:
-        name: One of `STRATEGIES`; `pct` and `deviations` may say their depth, as in `"pct(2)"`.
+        name: One of `STRATEGIES`; `deviations` may have a limit, as in `"deviations(2)"`.
     """
     if isinstance(name, str):
-        if name == "portfolio":
-            return Portfolio(seed, reduces=reduces)
         if name in STRATEGIES:
             return STRATEGIES[name](seed)
-        parts = re.fullmatch(r"(\w+)\(([1-9]\d?)\)", name)
-        if parts is not None and parts[1] in _WITH_NUMBER:
-            return _WITH_NUMBER[parts[1]](seed, int(parts[2]))
+        limited = re.fullmatch(r"deviations\(([1-9]\d?)\)", name)
+        if limited is not None:
+            return Deviations(seed, int(limited[1]))
     known = ", ".join(STRATEGIES)
     raise ValueError(
-        f"{where}: strategy must be one of {known}, or pct(depth) or deviations(most) with a "
-        f"number, got {quoted(name)}"
+        f"{where}: strategy must be one of {known}, or deviations(most) with a number, "
+        f"got {quoted(name)}"
     )

@@ -15,7 +15,7 @@ event. So if they do not come to an end, the rest of the run has the default ord
 
 Rejected:
 
-* Drawing the places from all choices of a run, as `pct` does: most of them are in the setup.
+* Drawing the places from all choices of a run: most of them are in the setup.
 * Handing over at random: some numbers then come twice, and the right one never.
 """
 

@@ -47,14 +47,6 @@ class Strategy:
         """Whether nothing is left to try: one with limits may be done before all is tried."""
         return self.exhausted
 
-    def floors(self) -> dict[int, float]:
-        """Return the least probability that a bug would have been found by now, by its depth.
-
-        Depth here is the number of ordering constraints that bring the bug about, as PCT
-        counts them. Empty where the strategy promises nothing.
-        """
-        return {}
-
     def propose(self) -> Proposal:
         """Return what the next run should do."""
         raise NotImplementedError
