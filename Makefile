@@ -64,7 +64,6 @@ lint: venv ## check style, formatting and the import rules
 	ruff check
 	ruff format --check
 	lint-imports --no-logo
-	lint-imports --no-logo .ci/inner-layers.toml --no-cache
 
 format: venv ## rewrite the code in house style
 	$(INSTALL) -e . --group lint

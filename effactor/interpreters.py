@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.replay import replay
     from effactor_interpreters.simulation.scenario.run import Run, simulate
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.simulation.world.cancel_anywhere import cancel_anywhere
+    from effactor_interpreters.simulation.stepping.cancel_anywhere import cancel_anywhere
     from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
 
 
@@ -100,7 +100,7 @@ _HOMES = {
     "Trace": "effactor.traces._trace",
     "Verdict": "effactor_interpreters.simulation.exploration.explore",
     "VirtualActorRegistry": "effactor_interpreters.runtime.virtual.registry",
-    "cancel_anywhere": "effactor_interpreters.simulation.world.cancel_anywhere",
+    "cancel_anywhere": "effactor_interpreters.simulation.stepping.cancel_anywhere",
     "crash_sweep": "effactor_interpreters.testing.crash_sweep.sweep",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "explore": "effactor_interpreters.simulation.exploration.explore",

@@ -13,8 +13,8 @@ import pytest
 
 from effactor import pure
 from effactor.interpreters import simulate
-from effactor_interpreters.simulation.sandbox import asyncio_internals
-from effactor_interpreters.simulation.sandbox.asyncio_internals import REQUIREMENTS, check_asyncio
+from effactor_interpreters.simulation.internals import asyncio_internals
+from effactor_interpreters.simulation.internals.asyncio_internals import REQUIREMENTS, check_asyncio
 
 ASYNCIO = Path(asyncio.__file__).parent
 INTERNALS = Path(asyncio_internals.__file__)

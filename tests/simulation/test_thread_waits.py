@@ -27,7 +27,7 @@ from effactor import Actor, free_ask
 from effactor.errors import Deadlock, EscapedEffect, Livelock
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
-from effactor_interpreters.simulation.sandbox import patches
+from effactor_interpreters.simulation.internals import patches
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import Setup
 

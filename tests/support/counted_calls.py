@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.simulation.exploration.search_loop import without_gc
+from effactor_interpreters.simulation.exploration.trials import without_gc
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -22,7 +22,7 @@ from effactor import ActorRef, ActorSystem
 from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
 from effactor_interpreters.hosts.engine_interface import Hosts
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.simulation.world.outside import SimulatedHost
+from effactor_interpreters.simulation.stepping.outside import SimulatedHost
 
 Body = Callable[[ActorSystem], Coroutine[Any, Any, None]]
 Run = Callable[[Body], None]

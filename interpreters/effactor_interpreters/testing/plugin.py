@@ -183,8 +183,8 @@ def _timeout_outside_of_runs(item: pytest.Item) -> Generator[None]:
         try:
             time_out(number, frame)
         except pytest.fail.Exception as timeout:
-            patches = sys.modules.get("effactor_interpreters.simulation.sandbox.patches")
-            if patches is None or patches.latest_world() is None:
+            record = sys.modules.get("effactor_interpreters.simulation.world.record")
+            if record is None or record.current_record.latest() is None:
                 raise
             timeouts.append(timeout)
             raise KeyboardInterrupt from None

@@ -20,7 +20,7 @@ from _pytest.fixtures import resolve_fixture_function
 from _pytest.unittest import TestCaseFunction
 
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.pauses import declare_test
+from effactor_interpreters.simulation.sandbox.loop import declare_test
 from effactor_interpreters.testing.server_options import ServerOptions
 
 if TYPE_CHECKING:

@@ -20,8 +20,9 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 
-from effactor_interpreters.simulation.sandbox.guard import call_site, escape
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.internals.current import is_simulated
+from effactor_interpreters.simulation.sandbox.call_sites import call_site
+from effactor_interpreters.simulation.sandbox.escapes import escape
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
@@ -76,14 +77,14 @@ class SharedLoopWatch:
     ) -> None:
         # The simulated loop has a `call_soon` of its own, so this loop is a real one.
         woken = getattr(callback, "__self__", None)
-        if issubclass(type(woken), asyncio.Task) and current_world() is not None:
+        if issubclass(type(woken), asyncio.Task) and is_simulated():
             self.use = self.use or f"it wakes a task at {call_site()}"
 
     def _on_transport(self, transport: asyncio.BaseTransport, *_: object) -> None:
         self._new_transports.add(id(transport))
 
     def _on_send(self, transport: asyncio.BaseTransport, *_: object) -> None:
-        if id(transport) in self._new_transports or current_world() is None:
+        if id(transport) in self._new_transports or not is_simulated():
             return
         self.use = self.use or f"it writes to a connection at {call_site()}"
         # Raised here, because the transport would close itself if its socket raised this.

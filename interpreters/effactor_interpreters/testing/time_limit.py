@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.source_lines import is_users
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.testing.options import TIMEOUT_SETTINGS
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ class TimeLimit:
         # fixture behind, and break later tests. So the alarm waits for a line of the user's.
         is_in_users_code = frame is not None and is_users(frame.f_code.co_filename)
         self._ticks += 1
-        if (is_in_users_code and current_world() is not None) or self._ticks >= _TICKS_TO_FORCE:
+        if (is_in_users_code and is_simulated()) or self._ticks >= _TICKS_TO_FORCE:
             self.has_expired = True
             self._ticks = 0
             # The cleanup gets time before the next interruption.

@@ -103,7 +103,9 @@ class Bank:
 
     def dead_letters(self) -> list[Any]:
         """List the dead letters of all workers."""
-        return [each for system in self.play.world.systems for each in system.dead_letters]
+        return [
+            each for system in self.play.world.participants.systems for each in system.dead_letters
+        ]
 
     def dead_lettered(self) -> set[str]:
         """List the events of which agents made dead letters."""

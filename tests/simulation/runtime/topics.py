@@ -98,7 +98,7 @@ class Record:
         """List the messages of which a group has made dead letters."""
         return {
             dead_letter.message.number
-            for system in self.play.world.systems
+            for system in self.play.world.participants.systems
             for dead_letter in system.dead_letters
             if isinstance(dead_letter.message, Note)
             and (f"/{group}" in dead_letter.target or f" of {group} " in dead_letter.reason)

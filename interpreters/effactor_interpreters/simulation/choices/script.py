@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from effactor.faults._fault import Recorded
     from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.faults.events import FaultEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
 
 
@@ -64,7 +63,9 @@ class Tape:
         self.sees_all: bool = getattr(chooser, "sees_all", False)
         self.footprints: Footprints | None = getattr(chooser, "footprints", None)
 
-    def choose(self, options: Sequence[SimulatedEvent], faults: Sequence[FaultEvent] = ()) -> int:
+    def choose(
+        self, options: Sequence[SimulatedEvent], faults: Sequence[SimulatedEvent] = ()
+    ) -> int:
         """Take one of *options*, or one of *faults*, which come after them."""
         offered = [*options, *faults] if faults else options
         index = self.chooser(len(self.choices), offered)
@@ -74,7 +75,7 @@ class Tape:
             self.position += index < len(options) and len(options) > 1
         return index
 
-    def fault(self, spared: SimulatedEvent, faults: list[FaultEvent]) -> int | None:
+    def fault(self, spared: SimulatedEvent, faults: Sequence[SimulatedEvent]) -> int | None:
         """Choose whether a fault happens within a step, and which.
 
         Args:

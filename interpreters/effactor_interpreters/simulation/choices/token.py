@@ -15,7 +15,7 @@ import base64
 import zlib
 from dataclasses import dataclass, field
 from io import BytesIO
-from typing import TYPE_CHECKING, Final, get_args
+from typing import Final, get_args
 
 from effactor._quoting import quoted
 from effactor.errors import BadToken
@@ -29,12 +29,6 @@ from effactor_interpreters.simulation.choices.script import (
     Script,
 )
 from effactor_interpreters.simulation.events.in_flight import ORDERS
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
-
-    from effactor.traces._record import Kind
-    from effactor_interpreters.simulation.world.record import RecordEntry
 
 PREFIX: Final = "ef5:"
 _OLD: Final = ("ef1:", "ef2:", "ef3:", "ef4:")
@@ -63,7 +57,7 @@ class Recording:
         seed: Seed of the program's randomness.
         conditions: What could vary; the faults are in the script.
         script: What the run did against the default.
-        program: Fingerprint of what the programs and actors did: see `fingerprint`.
+        program: Fingerprint of what the programs and actors did: see `RecordedChoices.program`.
     """
 
     scenario: str
@@ -102,34 +96,6 @@ class Recording:
             _text(data, fault.detail)
         data += zlib.crc32(data).to_bytes(4, "big")[:2]
         return PREFIX + base64.urlsafe_b64encode(bytes(data)).decode().rstrip("=")
-
-
-_EVENTS: Final[frozenset[Kind]] = frozenset(
-    (
-        *("begin", "start", "started", "tell", "ask", "reply", "failure"),
-        *("timer", "stop", "unstashed", "wake", "io"),
-    )
-)
-
-
-def fingerprint(entries: Iterable[RecordEntry], counted: Container[str] = ()) -> int:
-    """Hash what programs and actors did: who sent what kind of event to whom, in order.
-
-    It does not depend on source text, messages and replies, nor on effects that lead to no event,
-    such as a log entry: no schedule depends on them.
-
-    Args:
-        counted: Paths of the actors of which those effects count too, because faults are found by
-            their number.
-
-    Returns:
-        16 bits, equal on all platforms; 0 for nothing.
-    """
-    done = 0
-    for entry in entries:
-        if entry.kind in _EVENTS or entry.source in counted:
-            done = zlib.crc32(f"{entry.kind} {entry.source} {entry.target}\n".encode(), done)
-    return done & 0xFFFF
 
 
 def _short(text: str) -> int:

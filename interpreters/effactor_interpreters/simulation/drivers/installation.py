@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "aiosqlite": sqlite.install,

@@ -32,8 +32,9 @@ from effactor_interpreters.simulation.choices.servers import (
     postgres_address,
 )
 from effactor_interpreters.simulation.drivers.pools import close_after_run, silence_after_run
-from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import current_world, moved_to
+from effactor_interpreters.simulation.internals.current import moved_to
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.postgres_messages import cancel_request
 
 if TYPE_CHECKING:
@@ -41,8 +42,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.choices.servers import ServerAddress
     from effactor_interpreters.simulation.drivers.pools import Foreign
-    from effactor_interpreters.simulation.sandbox.patches import Patches
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.patches import Patches
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _Operation: TypeAlias = "Generator[Any, int | None, object]"
 """A generator of psycopg. It yields what it waits for, and is told what is ready."""
@@ -131,12 +132,12 @@ class _Relay:
 class _Relays:
     """The relays of one run, and the Unix sockets at which libpq reaches them."""
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(self, connections: OpenConnections) -> None:
         with moved_to(None):
             self._folder = tempfile.TemporaryDirectory(prefix="effactor")
         self._listeners: dict[ServerAddress, socket.socket] = {}
         self._relays: dict[int, _Relay] = {}  # by libpq's file descriptor
-        world.connections.before_step.append(self._notice_closed)
+        connections.before_step.append(self._notice_closed)
 
     def redirected(self, attempt: dict[str, Any]) -> dict[str, Any]:
         """Return the parameters of a connection, with our Unix socket in place of the server."""
@@ -223,9 +224,9 @@ class _RelayedOperation:
         self.result: object = None
         self._psycopg = psycopg
         self._operation = operation
-        world = current_world()
-        assert world is not None
-        self._relays = world.connections.state(_Relays)
+        connections = current_connections.get()
+        assert connections is not None
+        self._relays = connections.state(_Relays)
         self._relay = None if fd is None else self._relays.of(fd)
 
     def waits(self) -> Generator[socket.socket]:
@@ -287,7 +288,11 @@ def _poll_interval(operation: _Operation, options: dict[str, Any]) -> float | No
 
 
 async def _wait_async(
-    psycopg: Foreign, _world: object, operation: _Operation, fd: int | None = None, **options: Any
+    psycopg: Foreign,
+    _connections: object,
+    operation: _Operation,
+    fd: int | None = None,
+    **options: Any,
 ) -> object:
     relayed = _RelayedOperation(psycopg, operation, fd)
     try:
@@ -305,7 +310,11 @@ async def _wait_async(
 
 
 def _wait(
-    psycopg: Foreign, _world: object, operation: _Operation, fd: int | None = None, **options: Any
+    psycopg: Foreign,
+    _connections: object,
+    operation: _Operation,
+    fd: int | None = None,
+    **options: Any,
 ) -> object:
     relayed = _RelayedOperation(psycopg, operation, fd)
     interval = _poll_interval(operation, options)
@@ -318,10 +327,10 @@ def _wait(
     return relayed.result
 
 
-def _cancel(world: SimulatedWorld, connection: Foreign) -> None:
+def _cancel(connections: OpenConnections, connection: Foreign) -> None:
     """Stand for `cancel`, in which libpq would block until the server has answered."""
     if not connection.closed:
-        relay = world.connections.state(_Relays).of(connection.pgconn.socket)
+        relay = connections.state(_Relays).of(connection.pgconn.socket)
         with closing(_connect(relay.address)) as simulated:
             # The link knows the secret of the connection.
             simulated.sendall(cancel_request(connection.pgconn.backend_pid.to_bytes(4) + bytes(4)))
@@ -332,27 +341,35 @@ def install(patches: Patches, psycopg: Foreign) -> None:
     attempts_of = psycopg.connection.conninfo_attempts
     async_attempts_of = psycopg.connection_async.conninfo_attempts_async
 
-    def attempts(world: SimulatedWorld, parameters: object) -> list[dict[str, Any]]:
-        relays = world.connections.state(_Relays)
+    def attempts(connections: OpenConnections, parameters: object) -> list[dict[str, Any]]:
+        relays = connections.state(_Relays)
         return [relays.redirected(each) for each in attempts_of(parameters)]
 
-    async def async_attempts(world: SimulatedWorld, parameters: object) -> list[dict[str, Any]]:
-        relays = world.connections.state(_Relays)
+    async def async_attempts(
+        connections: OpenConnections, parameters: object
+    ) -> list[dict[str, Any]]:
+        relays = connections.state(_Relays)
         return [relays.redirected(each) for each in await async_attempts_of(parameters)]
 
-    def wait_connect(_world: SimulatedWorld, *args: object, **options: object) -> object:
+    def wait_connect(_connections: OpenConnections, *args: object, **options: object) -> object:
         return psycopg.waiting.wait_connect_gen(*args, **options)  # the same, but not in C
 
-    patches.put_inside(psycopg.connection, "conninfo_attempts", attempts)
-    patches.put_inside(psycopg.connection_async, "conninfo_attempts_async", async_attempts)
-    patches.put_inside(psycopg.waiting, "wait_async", partial(_wait_async, psycopg))
-    patches.put_inside(psycopg.waiting, "wait_conn_async", partial(_wait_async, psycopg))
-    patches.put_inside(psycopg.waiting, "wait", partial(_wait, psycopg))
-    patches.put_inside(psycopg.waiting, "wait_conn", partial(_wait, psycopg))
+    patches.put_inside(current_connections, psycopg.connection, "conninfo_attempts", attempts)
+    patches.put_inside(
+        current_connections, psycopg.connection_async, "conninfo_attempts_async", async_attempts
+    )
+    patches.put_inside(
+        current_connections, psycopg.waiting, "wait_async", partial(_wait_async, psycopg)
+    )
+    patches.put_inside(
+        current_connections, psycopg.waiting, "wait_conn_async", partial(_wait_async, psycopg)
+    )
+    patches.put_inside(current_connections, psycopg.waiting, "wait", partial(_wait, psycopg))
+    patches.put_inside(current_connections, psycopg.waiting, "wait_conn", partial(_wait, psycopg))
     close_after_run(patches, psycopg.BaseConnection, lambda each: each.pgconn.finish())
     silence_after_run(patches, "psycopg")
-    patches.put_inside(psycopg.BaseConnection, "cancel", _cancel)
+    patches.put_inside(current_connections, psycopg.BaseConnection, "cancel", _cancel)
     if getattr(psycopg.waiting, "wait_connect", None) is not getattr(
         psycopg.waiting, "wait_connect_gen", None
     ):
-        patches.put_inside(psycopg.waiting, "wait_connect", wait_connect)
+        patches.put_inside(current_connections, psycopg.waiting, "wait_connect", wait_connect)

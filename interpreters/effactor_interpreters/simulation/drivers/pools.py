@@ -26,13 +26,13 @@ from types import MemberDescriptorType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.patches import Patches
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 Foreign: TypeAlias = Any
 """An object of a driver. The library depends on none of them, and uses their private parts."""
@@ -57,7 +57,7 @@ class _OwnValue:
 class OwnPools:
     """The values of all such attributes within one run, or one call of `reset`."""
 
-    def __init__(self, _world: object = None) -> None:
+    def __init__(self, _connections: object = None) -> None:
         self.values: dict[tuple[int, str], _OwnValue] = {}
 
     def end(self) -> None:
@@ -71,8 +71,8 @@ _of_reset: Final[ContextVar[OwnPools | None]] = ContextVar("pools of reset", def
 
 
 def _current() -> OwnPools | None:
-    world = current_world()
-    return _of_reset.get() if world is None else world.connections.state(OwnPools)
+    connections = current_connections.get()
+    return _of_reset.get() if connections is None else connections.state(OwnPools)
 
 
 def is_in_reset() -> bool:
@@ -96,10 +96,10 @@ async def with_own_pools(call: Awaitable[object]) -> None:
 class _MadeConnections:
     """The connections that drivers have made in one run, each with what marks it as closed."""
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(self, connections: OpenConnections) -> None:
         self.made: list[tuple[ref[Foreign], Callable[[Foreign], object]]] = []
         # The connections of an unfinished task are collected, and warn, as soon as it is ended.
-        world.connections.before_end.append(self.end)
+        connections.before_end.append(self.end)
 
     def end(self) -> None:
         for reference, mark_closed in self.made:
@@ -117,11 +117,13 @@ def close_after_run(
     """
     initialize = cls.__init__
 
-    def init(world: SimulatedWorld, connection: Foreign, *args: object, **kwargs: object) -> None:
+    def init(
+        connections: OpenConnections, connection: Foreign, *args: object, **kwargs: object
+    ) -> None:
         initialize(connection, *args, **kwargs)
-        world.connections.state(_MadeConnections).made.append((ref(connection), mark_closed))
+        connections.state(_MadeConnections).made.append((ref(connection), mark_closed))
 
-    patches.put_inside(cls, "__init__", init)
+    patches.put_inside(current_connections, cls, "__init__", init)
 
 
 def silence_after_run(patches: Patches, name: str) -> None:
@@ -131,8 +133,8 @@ def silence_after_run(patches: Patches, name: str) -> None:
 
 
 def _is_before_end(_record: logging.LogRecord) -> bool:
-    world = current_world()
-    return world is None or not world.has_ended
+    connections = current_connections.get()
+    return connections is None or not connections.record.has_ended
 
 
 @dataclass(frozen=True, slots=True)

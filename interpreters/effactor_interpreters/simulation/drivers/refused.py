@@ -10,12 +10,13 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from effactor_interpreters.simulation.sandbox.guard import escape
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
     from types import ModuleType
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 REACHING_CALLS: Final[dict[str, tuple[str, ...]]] = {
     "psycopg2": (
@@ -45,7 +46,9 @@ def install(patches: Patches, driver: ModuleType) -> None:
     refuse = partial(_refuse, driver.__name__.partition(".")[0])
     for path in REACHING_CALLS[driver.__name__]:
         owner, _, name = path.rpartition(".")
-        patches.put_inside(attrgetter(owner)(driver) if owner else driver, name, refuse)
+        patches.put_inside(
+            current_connections, attrgetter(owner)(driver) if owner else driver, name, refuse
+        )
 
 
 def _refuse(driver: str, /, *_args: object, **_kwargs: object) -> NoReturn:

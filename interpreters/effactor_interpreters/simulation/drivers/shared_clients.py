@@ -20,11 +20,10 @@ from effactor_interpreters.simulation.drivers.pools import (
     is_in_reset,
     silence_after_run,
 )
-from effactor_interpreters.simulation.sandbox.patches import current_world
-from effactor_interpreters.simulation.servers.redis import RedisServer
+from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 
 def _emptied(_owner: Foreign, used: Foreign) -> Foreign:
@@ -194,11 +193,10 @@ def _free_places(pool: Foreign, _used: Foreign) -> Foreign:
 
 def _loading_first(call: Foreign) -> Foreign:
     def load_and_call(script: Foreign, *args: object, **kwargs: object) -> object:
-        world = current_world()
+        connections = current_connections.get()
         source = script.script
-        for server in () if world is None else world.connections.servers:
-            if isinstance(server, RedisServer):
-                server.load_script(source.encode() if isinstance(source, str) else source)
+        for load in () if connections is None else connections.before_script:
+            load(source.encode() if isinstance(source, str) else source)
         return call(script, *args, **kwargs)
 
     return load_and_call

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from effactor_interpreters.simulation.drivers.pools import Foreign, PerRun
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.sandbox.patches import current_world, moved_to
+from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
     DatabaseLocked,
     attempt,
@@ -37,6 +37,7 @@ from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
     unless_partly_done,
     waiting_for,
 )
+from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.links import REPLY_TIMEOUT
 from effactor_interpreters.simulation.servers.requests import (
     DatabaseRequest,
@@ -51,8 +52,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.sandbox.patches import Patches
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.patches import Patches
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 T = TypeVar("T")
 
@@ -114,39 +115,41 @@ def _call_of(sender: str, future: asyncio.Future[object] | None, function: Forei
 class SqliteQueue:
     """Stands for the queue of a connection's thread, during one run."""
 
-    def __init__(self, world: SimulatedWorld, connection: Foreign, real_queue: Foreign) -> None:
+    def __init__(
+        self, connections: OpenConnections, connection: Foreign, real_queue: Foreign
+    ) -> None:
         """*real_queue* is that of the connection's thread; None if it has no thread."""
-        self._world = world
+        self._opened = connections
         self._connection = connection
         self._real_queue = real_queue
-        self._all = world.connections.state(_SqliteQueues).queues
+        self._all = connections.state(_SqliteQueues).queues
         self._all.append(self)
         self._calls: deque[_SqliteCall] = deque()
-        self._sender = world.sender()  # of the call that ran last
+        self._sender = connections.participants.sender()  # of the call that ran last
         self._database: sqlite3.Connection | None = connection._connection
         self._was_in_transaction = self._is_in_transaction()
         self._event: Arrival | None = None  # in which the first call runs
         self._timer: SimulatedTimer | None = None  # while the first call waits for a lock
         self._has_ended = False
-        world.connections.has_lasting_data |= self._database is not None
+        connections.has_lasting_data |= self._database is not None
 
     def put_nowait(self, item: Foreign) -> None:
         """Let a call happen after those before it. Older releases also put in an end mark."""
         if item.__class__ is tuple and not self._has_ended:
-            self._calls.append(_call_of(self._world.sender(), *item))
+            self._calls.append(_call_of(self._opened.participants.sender(), *item))
             if len(self._calls) == 1:
                 self._expect(self._calls[0].request)
 
     def _expect(self, request: DatabaseRequest) -> None:
-        self._event = request.expect(self._world, PATH, self._happen)
+        self._event = request.expect(self._opened, PATH, self._happen)
 
     def _happen(self, *, may_wait: bool = True) -> None:
         """Run the first call, unless it has to wait for a lock."""
         self._event = None
         call = self._calls[0]
         self._sender = call.request.sender
-        self._world.used()
-        self._world.connections.check_sql("SQLite", call.sql, "a statement")
+        self._opened.record.used()
+        self._opened.check_sql("SQLite", call.sql, "a statement")
         try:
             result = self._in_its_thread(partial(self._run, call, may_wait=may_wait))
         except DatabaseLocked:
@@ -182,7 +185,7 @@ class SqliteQueue:
         if isinstance(result, sqlite3.Connection):
             self._database = result
             _, _, file = sqlite3.Cursor(result).execute("PRAGMA database_list").fetchall()[0]
-            self._world.connections.has_lasting_data |= bool(file)
+            self._opened.has_lasting_data |= bool(file)
         return result
 
     def _finish(self) -> None:
@@ -197,7 +200,7 @@ class SqliteQueue:
                 other._try_again()
 
     def _note(self, kind: str, text: str) -> None:
-        self._world.note("io", self._sender, PATH, RequestOutcome(kind, text))
+        self._opened.record.note("io", self._sender, PATH, RequestOutcome(kind, text))
 
     # ------------------------------------------------------------ locks
 
@@ -211,7 +214,7 @@ class SqliteQueue:
             return
         seconds = self._in_its_thread(partial(busy_timeout, self._database)) / 1000
         what = f"timeout of a lock of SQLite ({seconds:g} s)"
-        self._timer = self._world.call_later(seconds, self._time_out, what)
+        self._timer = self._opened.scheduler.call_later(seconds, self._time_out, what)
         holders = [each for each in self._all if each._is_in_transaction() and not each._timer]
         names = " or ".join(short(each._sender) for each in holders) or "another connection"
         self._note("waits", f"waits for the lock of {names}")
@@ -226,7 +229,7 @@ class SqliteQueue:
     def _time_out(self) -> None:
         """Try once more, so that SQLite itself raises the error."""
         if self._event is not None:
-            self._world.arrivals.remove(self._event)
+            self._opened.scheduler.arrivals.remove(self._event)
         self._happen(may_wait=False)
 
     # ------------------------------------------------------------ threads, and the end
@@ -263,7 +266,7 @@ class SqliteQueue:
 class _SqliteQueues:
     """The queues of one run."""
 
-    def __init__(self, _world: SimulatedWorld) -> None:
+    def __init__(self, _connections: OpenConnections) -> None:
         self.queues: list[SqliteQueue] = []
 
     def end(self) -> None:
@@ -274,16 +277,16 @@ class _SqliteQueues:
 def install(patches: Patches, aiosqlite: Foreign) -> None:
     """Replace the queue of each connection that a run uses; one that it makes has no thread."""
 
-    def connect(world: SimulatedWorld, connection: Foreign) -> object:
+    def connect(connections: OpenConnections, connection: Foreign) -> object:
         if connection._connection is None:
-            connection._tx = SqliteQueue(world, connection, None)
+            connection._tx = SqliteQueue(connections, connection, None)
         return connection._connect().__await__()
 
     def queue_for_run(connection: Foreign, used: Foreign) -> object:
-        world = current_world()
-        if world is None or isinstance(used, SqliteQueue) or connection._connection is None:
+        connections = current_connections.get()
+        if connections is None or isinstance(used, SqliteQueue) or connection._connection is None:
             return used
-        return SqliteQueue(world, connection, used)
+        return SqliteQueue(connections, connection, used)
 
-    patches.put_inside(aiosqlite.Connection, "__await__", connect)
+    patches.put_inside(current_connections, aiosqlite.Connection, "__await__", connect)
     PerRun(aiosqlite.Connection, "_tx", queue_for_run).install(patches)

@@ -35,8 +35,7 @@ from effactor_interpreters.simulation.events.timers import MOST_OFFERED
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Sequence
 
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 _BEFORE_TIMERS: Final = 100
 """Turns without any other event before a timer fires: live, they take less time than any timer."""
@@ -85,9 +84,7 @@ class WakeUp(SimulatedEvent):
     since: int = 0
 
     @override
-    def happen(self, world: SimulatedWorld) -> None:
-        if world.footprints is not None:
-            world.footprints.called(self.callback)
+    def happen(self) -> None:
         self.callback.run()
 
     @override
@@ -109,6 +106,10 @@ def place_of(suspended: Any) -> list[Any]:
 class WakeUps:
     """The tasks and handlers that are ready.
 
+    Args:
+        paused: Paths of the actors that do nothing at the moment.
+        left_out: Gets the rules of thumb by which orders are not offered, in words.
+
     Attributes:
         ready: Those that may resume, in the order in which they became ready.
         waiting: Those that busy-wait.
@@ -116,11 +117,13 @@ class WakeUps:
         moves: How many steps have changed something, as far as that is known.
     """
 
-    def __init__(self, *, exact: bool) -> None:
+    def __init__(self, paused: Container[str], left_out: dict[str, None], *, exact: bool) -> None:
         self.ready: list[WakeUp] = []
         self.waiting: list[WakeUp] = []
         self.has_late: bool = False
         self.moves: int = 0
+        self._paused = paused
+        self._left_out = left_out
         self._exact = exact
         # Where each was last, after which move, and after how many turns in a row.
         self._places: dict[str, tuple[Any, int, int]] = {}
@@ -150,12 +153,12 @@ class WakeUps:
             self._places[event.source] = place, self.moves, turns
         queue.append(event)
 
-    def is_any_before(self, number: int, paused: Container[str]) -> bool:
+    def is_any_before(self, number: int) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
-        first = next((event for event in self.ready if event.target not in paused), None)
+        first = next((event for event in self.ready if event.target not in self._paused), None)
         return first is not None and first.order[1] < number
 
-    def holds_up_socket(self, number: int, woken: range, world: SimulatedWorld) -> bool:
+    def holds_up_socket(self, number: int, woken: range, steps: int) -> bool:
         """Tell whether the callback of a socket has to wait for one that is ready.
 
         It does not wait for a task that is late: else one slow task would stop the whole network.
@@ -168,12 +171,12 @@ class WakeUps:
         for event in self.ready:
             if event.order[1] > number:
                 break
-            is_late = event.can_wait and event.late_until > world.steps
-            if event.target not in world.paused and (not is_late or event.order[1] in woken):
+            is_late = event.can_wait and event.late_until > steps
+            if event.target not in self._paused and (not is_late or event.order[1] in woken):
                 return True
         return False
 
-    def among(self, others: list[SimulatedEvent], world: SimulatedWorld) -> list[SimulatedEvent]:
+    def among(self, others: list[SimulatedEvent], steps: int) -> list[SimulatedEvent]:
         """Add those that may resume to what else may happen.
 
         Returns:
@@ -189,14 +192,14 @@ class WakeUps:
         able: list[WakeUp] = []
         late: list[WakeUp] = []
         wakers: set[str] = set()
-        paused = world.paused
+        paused = self._paused
         room = MOST_OFFERED
         for event in ready:
             if not room:
-                world.options.left_out[CROWDED] = None
+                self._left_out[CROWDED] = None
                 break
             if event.place is None or event.source not in wakers:
-                (late if event.late_until > world.steps else able).append(event)
+                (late if event.late_until > steps else able).append(event)
             is_paused = event.target in paused
             if event.is_callback or (self._exact and not is_paused):
                 break
@@ -208,36 +211,33 @@ class WakeUps:
         return [*able, *others, *late]
 
     def take_turn(
-        self, world: SimulatedWorld, options: Sequence[SimulatedEvent], *, timers: bool
-    ) -> bool:
-        """Let those that busy-wait resume, if it is their turn.
+        self, options: Sequence[SimulatedEvent], steps: int, now: int, *, timers: bool
+    ) -> list[WakeUp]:
+        """Take out those that busy-wait, if it is their turn.
 
         Returns:
-            False if something else has to happen first.
+            Those that are to resume now; none if something else has to happen first.
         """
         others = [event for event in options if type(event) is not Firing]
         if options:
-            world.options.left_out["orders within a loop around asyncio.sleep(0)"] = None
+            self._left_out["orders within a loop around asyncio.sleep(0)"] = None
         if any(event.order[1] <= self._since for event in others):
-            return False
-        able = [each for each in self.waiting if each.target not in world.paused]
-        if self._step != world.steps:
-            self._step, self._idle = world.steps, 0
+            return []
+        able = [each for each in self.waiting if each.target not in self._paused]
+        if self._step != steps:
+            self._step, self._idle = steps, 0
         if not others:
             self._idle += 1
-            passed = world.nanoseconds + self._idle * _TURN
+            passed = now + self._idle * _TURN
             is_due = any(type(each) is Firing and each.timer.when <= passed for each in options)
             if self._counts and self._spare and not is_due:
                 self._spare -= 1
             elif self._idle > (_BEFORE_TIMERS if options or not timers else _IN_VAIN):
-                return False
+                return []
         if able:
             self._counts = False
-            self.waiting = [each for each in self.waiting if each.target in world.paused]
-            for event in able:
-                self.moves += 1
-                world.stepper.run(event.happen)
-        return bool(able)
+            self.waiting = [each for each in self.waiting if each.target in self._paused]
+        return able
 
     def check(self, steps: int) -> None:
         """Find out whether somebody waits in vain."""

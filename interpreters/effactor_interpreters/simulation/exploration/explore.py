@@ -19,8 +19,6 @@ from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
-from effactor.traces._record import TraceRecord
-from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -32,7 +30,7 @@ from effactor_interpreters.simulation.choices.conditions import (
     times,
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
-from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers, real_servers
+from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT
@@ -42,6 +40,7 @@ from effactor_interpreters.simulation.exploration.search_loop import SearchOutco
 from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of
+from effactor_interpreters.simulation.reports.facts import FailureFacts
 from effactor_interpreters.simulation.reports.failure_page import (
     compare_runs,
     failure_element,
@@ -64,7 +63,7 @@ _NAMED: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class Failure(FailureFacts):
     """A failing run, reduced to a small example.
 
     Attributes:
@@ -103,35 +102,6 @@ class Failure:
         observe: Runs a token again and notes the effects of its steps, for `html`.
     """
 
-    error: BaseException
-    token: str
-    deviations: tuple[str, ...]
-    trace: Trace
-    scenario: str = ""
-    schedule: int = 0
-    schedules: int = 0
-    strategy: str = ""
-    seed: int = 0
-    steps: tuple[int, ...] = ()
-    relevant: tuple[int, ...] = ()
-    passing: tuple[str, ...] = ()
-    faults: tuple[str, ...] = ()
-    fault_steps: tuple[int, ...] = ()
-    conditions: tuple[str, ...] = ()
-    reruns: int = 0
-    conflict: str = ""
-    died: tuple[str, ...] = ()
-    late: tuple[TraceRecord, ...] = ()
-    passing_token: str = ""
-    program: Any = field(default=None, repr=False, compare=False)
-    dead_letters: tuple[TraceRecord, ...] = ()
-    clients: dict[str, str] = field(default_factory=dict[str, str])
-    runs_in_asyncio_order: int = 0
-    is_cut_short: bool = False
-    cause_steps: tuple[int, ...] = ()
-    servers: RealServers = field(default=NO_SERVERS, repr=False, compare=False)
-    race: str = ""
-    command: str = ""
     observe: Callable[[str], ObservedRun] | None = field(default=None, repr=False, compare=False)
 
     @property

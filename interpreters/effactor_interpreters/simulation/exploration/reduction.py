@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
+from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 
@@ -59,7 +60,7 @@ def _without_delay(best: _Candidate, deadline: float | None) -> _Candidate:
     if not best.reduced.run.recorded.has_delayed:
         return best
     on_time = best.trials.under(max_delay=0)
-    found = on_time.search_again(_BRIEFLY, deadline)
+    found = _search_again(on_time, _BRIEFLY, deadline)
     if found.failing is None or not same_finding(found.failing.error, best.reduced.run.error):
         return best
     return _replaced(best, on_time, found, deadline)
@@ -70,13 +71,18 @@ def _in_asyncio_order(
 ) -> _Candidate:
     """Replace a failure by one in asyncio's own order; or note that none was found."""
     exact = trials.under(order="asyncio")
-    found = exact.search_again(schedules, deadline)
+    found = _search_again(exact, schedules, deadline)
     error = None if found.failing is None else found.failing.error
     # Runs in this order have more steps, so they may reach the limit although they would end.
     is_too_long = isinstance(error, Livelock) and not isinstance(best.reduced.run.error, Livelock)
     if error is None or is_too_long:
         return best._replace(reduced=replace(best.reduced, runs_in_asyncio_order=found.runs))
     return _without_delay(_replaced(best, exact, found, deadline), deadline)
+
+
+def _search_again(trials: Trials, schedules: int, deadline: float | None) -> SearchOutcome:
+    """Search with the portfolio and without audits, for a failure that is known to exist."""
+    return search(trials.plan("portfolio"), replace(trials, share=0), schedules, deadline)
 
 
 def _replaced(

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import gc
 from collections import Counter
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.strategies.dpor import Redundant
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable
 
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import Run
@@ -132,15 +132,3 @@ def _key_of(run: Run[Any]) -> int | None:
         The hash; None if the run was abandoned, because it could show nothing new.
     """
     return None if type(run.error) is Redundant else hash(run.recorded.choices)
-
-
-@contextmanager
-def without_gc() -> Generator[None]:
-    """Switch automatic garbage collection off: its timing would make equal runs differ."""
-    enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if enabled:
-            gc.enable()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import perf_counter
@@ -11,11 +13,6 @@ from effactor.errors import Livelock, NonDeterminism
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
 from effactor_interpreters.simulation.exploration.audit import difference
-from effactor_interpreters.simulation.exploration.search_loop import (
-    SearchOutcome,
-    search,
-    without_gc,
-)
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.reports.statement_order import (
     statement_cause,
@@ -33,7 +30,7 @@ from effactor_interpreters.simulation.shrinking.shrink import shrink
 from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Script
@@ -112,10 +109,6 @@ class Trials:
     def under(self, **conditions: Any) -> Trials:
         """Return the same with some other conditions."""
         return replace(self, conditions=replace(self.conditions, **conditions), horizon=[])
-
-    def search_again(self, schedules: int, deadline: float | None) -> SearchOutcome:
-        """Search with the portfolio and without audits, for a failure that is known to exist."""
-        return search(self.plan("portfolio"), replace(self, share=0), schedules, deadline)
 
     def in_default_order(self) -> Run[Any]:
         """Run the schedule without deviations."""
@@ -201,3 +194,15 @@ class Trials:
                     reduced, relevant=shown, conflict=cause.sentence, cause_steps=cause.steps
                 )
             return replace(reduced, conflict=conflict_of(failing, rerun))
+
+
+@contextmanager
+def without_gc() -> Generator[None]:
+    """Switch automatic garbage collection off: its timing would make equal runs differ."""
+    enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if enabled:
+            gc.enable()

@@ -18,7 +18,10 @@ from effactor_interpreters.simulation.faults.events import (
 )
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.faults.crashes import Crashes
+    from effactor_interpreters.simulation.faults.events import FaultHistory, FaultState
+    from effactor_interpreters.simulation.faults.replicas import Replicas
 
 
 class FaultBudget:
@@ -29,11 +32,21 @@ class FaultBudget:
         is_closed: Whether no fault is chosen any more, because the run has been healed.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
-        conditions = world.conditions
+    def __init__(
+        self,
+        *,
+        conditions: Conditions,
+        state: FaultState,
+        history: FaultHistory,
+        crashes: Crashes,
+        replicas: Replicas,
+    ) -> None:
         self.permitted: frozenset[Kind] = frozenset(conditions.chosen)
         self.is_closed: bool = False
-        self._world = world
+        self._state = state
+        self._history = history
+        self._crashes = crashes
+        self._replicas = replicas
         self._faults = conditions.faults
         self._left: int | None = 0 if conditions.faults is None else conditions.faults.budget
         self._spent: dict[Kind, int] = {}
@@ -69,10 +82,8 @@ class FaultBudget:
         kind = fault.kind
         if recoverable is None or kind == "heal":
             return True
-        world = self._world
-        injector = world.injector_made
-        crashes = world.crashes
-        down = frozenset((*crashes.crashed, *injector.state.down(), *world.replicas.down()))
+        crashes = self._crashes
+        down = frozenset((*crashes.crashed, *self._state.down(), *self._replicas.down()))
         if kind == "partition":
             down |= Cut.read(fault.detail).minority()
         elif kind in {"crash", "pause", *OF_REPLICAS}:
@@ -81,5 +92,7 @@ class FaultBudget:
         if kind in {"crash", "restart"}:
             forgetful |= {fault.target}
         seconds = None if kind in {"crash", "kill_replica"} else max(0, fault.lasting) / SECOND
-        situation = Situation(kind, fault.target, seconds, down, forgetful, len(injector.taken))
+        situation = Situation(
+            kind, fault.target, seconds, down, forgetful, len(self._history.taken)
+        )
         return bool(recoverable(situation))

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.actors.spawning import revive
-from effactor_interpreters.runtime.lifecycle.crashes import EndObservers, can_revive, crash
+from effactor_interpreters.runtime.lifecycle.crashes import EndObservers, crash
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
 from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
@@ -22,11 +22,14 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.footprints.footprint import process
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterator
 
     from effactor.faults._fault import Recorded
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 _ASKS: Final = 100
 """Asks that are kept before those that are over are dropped for the first time."""
@@ -41,11 +44,20 @@ class Crashes:
         parked: Drivers of crashed actors.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        under_way: EventsInFlight,
+    ) -> None:
         self.crashed: dict[str, Cell] = {}
         self.restarted: set[str] = set()
         self.parked: list[Any] = []
-        self._world = world
+        self._counters = counters
+        self._participants = participants
+        self._record = record
+        self._under_way = under_way
         # The asks that are being handled, and some that are over.
         self._handling: list[MessageArrival] = []
         self._most = _ASKS
@@ -85,14 +97,13 @@ class Crashes:
 
     def cut(self, cell: Cell) -> None:
         """Crash an actor: no `finally` and no hook runs, and the asks that it handles fail."""
-        world = self._world
         path = cell.ref.path
         if activation_of(cell) is None:  # a virtual actor is never down: a message starts it
             self.crashed[path] = cell
-        world.note("crash", path, path, None)
+        self._record.note("crash", path, path, None)
         family = _family(cell)
         for each in family:
-            world.used(process(each.front.ref.path))
+            self._record.used(process(each.front.ref.path))
         in_hand = [envelope for each in family for envelope in _in_hand(each)]
         links = [getattr(each.actor, "__effactor_link__", None) for each in family]
         self.parked += crash(cell)
@@ -121,7 +132,6 @@ class Crashes:
         Args:
             cell: The actor; one that has crashed just starts.
         """
-        world = self._world
         path = cell.ref.path
         is_virtual = activation_of(cell) is not None
         bystanders = None
@@ -130,11 +140,11 @@ class Crashes:
             self.cut(cell)
         self.crashed.pop(path, None)
         self.restarted.add(path)
-        for event in world.under_way.lose_messages(cell):
+        for event in self._under_way.lose_messages(cell):
             cell.refuse(item_of(event.item, event.reply))
-        if is_virtual or world.cell_at(path) is not None:
+        if is_virtual or self._participants.cell_at(path) is not None:
             return  # its next message starts it, or another actor has its name by now
-        world.note("fault", path, path, "restarts")
+        self._record.note("fault", path, path, "restarts")
         try:
             made = revive(cell)
         except Exception:
@@ -142,29 +152,14 @@ class Crashes:
             return
         if bystanders is not None:
             bystanders.give(made)
-        world.under_way.redirect(cell, made)  # the runtime's own items: only messages are lost
+        self._under_way.redirect(cell, made)  # the runtime's own items: only messages are lost
         if made.starting:
-            place = world.steps, world.number(), world.numbered((path, "starts anew"))
-            world.under_way.send(MessageArrival(place, path, made, START, _NoReply()), first=True)
-
-    def heal_core(self, paths: Iterable[str]) -> None:
-        """End the faults of some actors, which reach each other again, and let no fault begin.
-
-        Args:
-            paths: Of the core, which must make progress from now on.
-        """
-        world = self._world
-        injector = world.injector_made
-        injector.budget.is_closed = True
-        core = list(paths)
-        injector.state.heal(core)
-        for path in [path for path in core if path in injector.state.clocks]:
-            world.clocks.change(path, lambda clock, now: clock.set(now, 0, 0.0))
-        world.note("fault", "/faults", "/faults", f"healed {', '.join(core)}")
-        for path in core:
-            cell = self.crashed.get(path)
-            if cell is not None and can_revive(cell):
-                self.restart(cell)
+            place = (
+                self._counters.steps,
+                self._counters.number(),
+                self._counters.numbered((path, "starts anew")),
+            )
+            self._under_way.send(MessageArrival(place, path, made, START, _NoReply()), first=True)
 
 
 def _end_ask(reply: Any, crashed: Cell, message: object) -> None:

@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.simulation.choices.script import Chooser, RecordedFault
     from effactor_interpreters.simulation.footprints.recorder import Footprints
-    from effactor_interpreters.simulation.world.actor_clocks import LocalClock
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,16 +97,14 @@ class FaultState:
         slow: Paths of those whose messages come last.
         cuts: Who cannot reach whom, by number.
         held: Messages that are held up, by identity.
-        clocks: By path, those that are wrong, or have been.
     """
 
-    def __init__(self, *, in_order: bool = True) -> None:
+    def __init__(self, paused: dict[str, None], *, in_order: bool) -> None:
         self._in_order = in_order
-        self.paused: dict[str, None] = {}
+        self.paused: dict[str, None] = paused
         self.slow: dict[str, None] = {}
         self.cuts: dict[int, Cut] = {}
         self.held: dict[Key, SimulatedEvent] = {}
-        self.clocks: dict[str, LocalClock] = {}
 
     def sift(
         self, ready: list[SimulatedEvent]
@@ -358,3 +355,24 @@ class UnplannedFault(NamedTuple):
 
     step: int
     event: FaultEvent
+
+
+class FaultHistory:
+    """What a run remembers to place its faults.
+
+    Attributes:
+        taken: The faults that happened.
+        unplanned: Those of them that were not planned.
+        events: How many events have happened to each actor, run and replica.
+        last_target: Path of the target of the latest event.
+        copies: The messages that were duplicated, and their copies: none is copied again.
+        drew: Whether some faults that might have happened were drawn, because there were too many.
+    """
+
+    def __init__(self) -> None:
+        self.taken: list[RecordedFault] = []
+        self.unplanned: list[UnplannedFault] = []
+        self.events: dict[str, int] = {}
+        self.last_target: str = ""
+        self.copies: set[Key] = set()
+        self.drew: bool = False

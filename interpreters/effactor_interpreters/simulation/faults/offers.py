@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from effactor.actors._ref import binding_of
+from effactor.faults._budget import Faults
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.crashes import can_revive
@@ -31,10 +32,13 @@ from effactor_interpreters.simulation.faults.events import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.faults.budget import FaultBudget
-    from effactor_interpreters.simulation.faults.injection import FaultInjector
-    from effactor_interpreters.simulation.faults.replicas import ReplicaProcess
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.faults.crashes import Crashes
+    from effactor_interpreters.simulation.faults.events import FaultHistory, FaultState
+    from effactor_interpreters.simulation.faults.replicas import ReplicaProcess, Replicas
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
 
 _OF_ACTORS: Final[tuple[Kind, ...]] = ("crash", "restart", "pause", "slow")
 _LASTING: Final[frozenset[Kind]] = frozenset(
@@ -45,10 +49,28 @@ _LASTING: Final[frozenset[Kind]] = frozenset(
 class FaultOffers:
     """Offers each fault that would make a difference, once for each situation."""
 
-    def __init__(self, world: SimulatedWorld, injector: FaultInjector, budget: FaultBudget) -> None:
-        self._world = world
-        self._injector = injector
+    def __init__(
+        self,
+        *,
+        counters: Counters,
+        participants: Participants,
+        state: FaultState,
+        history: FaultHistory,
+        budget: FaultBudget,
+        crashes: Crashes,
+        replicas: Replicas,
+        faults: Faults | None,
+        seed: int,
+    ) -> None:
+        self._counters = counters
+        self._participants = participants
+        self._state = state
+        self._history = history
         self._budget = budget
+        self._crashes = crashes
+        self._replicas = replicas
+        self._faults = faults
+        self._seed = seed
         self._offered: dict[tuple[Kind, object], object] = {}  # the latest situation of each
 
     def now(self, options: list[SimulatedEvent]) -> list[FaultEvent]:
@@ -65,21 +87,21 @@ class FaultOffers:
         kinds: list[Kind] = [kind for kind in _OF_ACTORS if self._budget.may(kind)]
         if not kinds:
             return
-        already = {"pause": self._injector.state.paused, "slow": self._injector.state.slow}
+        already = {"pause": self._state.paused, "slow": self._state.slow}
         for path in dict.fromkeys(
-            [*(event.target for event in options), self._injector.last_target]
+            [*(event.target for event in options), self._history.last_target]
         ):
-            cell = self._world.cell_at(path)
+            cell = self._participants.cell_at(path)
             if cell is None or not can_revive(cell):
                 continue
             messages = sum(event.target == path for event in options)
             for kind in kinds:
                 if not self._budget.hits(kind, path) or path in already.get(kind, ()):
                     continue
-                if kind in {"crash", "restart"} and self._world.crashes.is_starting(cell):
+                if kind in {"crash", "restart"} and self._crashes.is_starting(cell):
                     continue
                 # The same again, as long as nothing happens to it, is no other fault.
-                if self._is_new((kind, path), (self._injector.events.get(path, 0), messages)):
+                if self._is_new((kind, path), (self._history.events.get(path, 0), messages)):
                     yield self._offer(kind, path)
 
     def _of_messages(self, messages: Sequence[SimulatedEvent]) -> Iterator[FaultEvent]:
@@ -90,7 +112,7 @@ class FaultOffers:
                 ):
                     continue
                 if kind == "duplicate" and (
-                    event.key in self._injector.copies or not has_room(event)
+                    event.key in self._history.copies or not has_room(event)
                 ):
                     continue
                 if kind == "reorder" and next_in_line(event) is None:
@@ -99,7 +121,7 @@ class FaultOffers:
                     yield self._offer(kind, event.target, about=event)
 
     def _of_replicas(self) -> Iterator[FaultEvent]:
-        replicas = self._world.replicas
+        replicas = self._replicas
         for process in replicas.processes.values():
             for kind in OF_REPLICAS if process.is_serving and process.has_work else ():
                 if not self._budget.may(kind) or not self._budget.hits(kind, process.system.name):
@@ -108,7 +130,7 @@ class FaultOffers:
                     continue
                 if kind == "pause_replica" and process.system in replicas.stopped:
                     continue
-                if self._is_new((kind, process.name), self._injector.events.get(process.name, 0)):
+                if self._is_new((kind, process.name), self._history.events.get(process.name, 0)):
                     yield self._offer_of_replica(kind, process)
 
     def _offer_of_replica(self, kind: Kind, process: ReplicaProcess) -> FaultEvent:
@@ -121,11 +143,11 @@ class FaultOffers:
     def _partitions(self, messages: Sequence[SimulatedEvent]) -> Iterator[FaultEvent]:
         ends = dict.fromkeys(path for event in messages for path in (event.source, event.target))
         for path in ends:
-            cell = self._world.cell_at(path)
+            cell = self._participants.cell_at(path)
             if (
                 cell is None
                 or not self._budget.hits("partition", path)
-                or path in self._injector.state.down()
+                or path in self._state.down()
             ):
                 continue
             about = tuple(each.key for each in messages if path in (each.source, each.target))
@@ -138,10 +160,14 @@ class FaultOffers:
                 sides.append(f"* {ONE_WAY} {path}")
             for detail in sides:
                 yield self._offer("partition", path, detail=detail)
-        actors = [path for path in _roots(self._world) if self._budget.hits("partition", path)]
-        seed = f"{self._world.seed}:sides:{self._world.steps}"
+        actors = [
+            path
+            for path in _roots(self._participants.systems)
+            if self._budget.hits("partition", path)
+        ]
+        seed = f"{self._seed}:sides:{self._counters.steps}"
         for detail, held in splits(actors, messages, seed):
-            self._injector.drew |= len(actors) > FEW
+            self._history.drew |= len(actors) > FEW
             if self._is_new(("partition", detail), held):
                 target = min(Cut.read(detail).minority())
                 yield self._offer("partition", target, detail=detail)
@@ -156,18 +182,18 @@ class FaultOffers:
     def _offer(
         self, kind: Kind, path: str, about: SimulatedEvent | None = None, detail: str = ""
     ) -> FaultEvent:
-        faults = self._world.conditions.faults
+        faults = self._faults
         message = 0 if about is None else identity(about)
         lasting = -1 if faults is None or kind not in _LASTING else round(faults.lasting * SECOND)
-        steps = self._world.steps
-        events = self._injector.events.get(path, 0)
+        steps = self._counters.steps
+        events = self._history.events.get(path, 0)
         taken = RecordedFault(kind, path, "step", steps, events, message, detail, lasting)
         return FaultEvent(taken, about)
 
 
-def _roots(world: SimulatedWorld) -> list[str]:
+def _roots(systems: Sequence[System]) -> list[str]:
     """List the paths of the living actors that are no other's children, in order."""
-    cells = [cell for system in world.systems for cell in system.cells.values()]
+    cells = [cell for system in systems for cell in system.cells.values()]
     # The object of a placed actor has the ref that leads to its home.
     at_home = [cell for cell in cells if binding_of(cell.ref) is cast("object", cell)]
     return [cell.ref.path for cell in at_home if cell.parent is None]

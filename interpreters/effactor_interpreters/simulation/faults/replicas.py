@@ -35,7 +35,6 @@ from effactor.programs._exits import Died
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 
@@ -47,9 +46,14 @@ if TYPE_CHECKING:
     )
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.timers import SimulatedTimer, SimulatedTimers
+    from effactor_interpreters.simulation.events.wake_ups import WakeUps
+    from effactor_interpreters.simulation.faults.crashes import Crashes
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+    from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 
 @dataclass(eq=False)
@@ -88,7 +92,6 @@ class _Stop:
     def __init__(self) -> None:
         self.wake_ups: list[WakeUp] = []
         self.timers: list[SimulatedTimer] = []
-        self.callbacks: list[SimulatedHandle] = []
         self.suspended: list[object] = []  # the tasks and programs of a killed process
         self.expiries: list[SimulatedTimer] = []  # of its leases
         self.end: SimulatedTimer | None = None  # of a pause
@@ -119,36 +122,38 @@ class Replicas:
     Attributes:
         processes: Those that faults may hit, by their systems. That of the scenario is not one.
         stopped: The systems that are paused or killed.
-        has_systems: Whether the scenario has made a system. Until then, nothing is attributed.
-        acting: The system of the event or callback that runs now.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        *,
+        clock: VirtualClock,
+        participants: Participants,
+        record: RunRecord,
+        scheduler: EventScheduler,
+        timers: SimulatedTimers,
+        wake_ups: WakeUps,
+        loop: SimulatedLoop,
+        crashes: Crashes,
+    ) -> None:
         self.processes: dict[System, ReplicaProcess] = {}
         self.stopped: dict[System, _Stop] = {}
-        self.has_systems: bool = False
-        self.acting: System | None = None
-        self._world = world
+        self._clock = clock
+        self._participants = participants
+        self._record = record
+        self._scheduler = scheduler
+        self._timers = timers
+        self._wake_ups = wake_ups
+        self._loop = loop
+        self._crashes = crashes
         self._of_scenario: dict[KillableReplica, ReplicaState] = {}
 
     # ------------------------------------------------------------ what belongs to which process
 
-    def current(self) -> System | None:
-        """Return the system in whose process the calling code runs; None for a client's."""
-        if not self.has_systems:
-            return None
-        task = current_tasks.get(self._world.loop())
-        if isinstance(task, Cell):
-            return task.system
-        for system in self._world.systems:
-            if system.running is not None:
-                return system
-        return self.acting if task is None else getattr(task, "effactor_system", None)
-
     def record(self, system: System, replica: KillableReplica, state: ReplicaState) -> None:
         """Learn that a client enters or leaves a `Durable`. That ends a pause of its process."""
         states = self._of_scenario
-        if system is not self._world.system:
+        if system is not self._participants.system:
             process = self._process_of(system)
             self.resume(process)
             states = process.states
@@ -196,83 +201,82 @@ class Replicas:
 
     def pause(self, process: ReplicaProcess, nanoseconds: int | None = None) -> None:
         """Stop a process for some time, or until `resume`, as SIGSTOP does."""
-        world = self._world
-        world.note("fault", "/faults", "/faults", f"the replica {process.name} paused")
+        self._record.note("fault", "/faults", "/faults", f"the replica {process.name} paused")
         stop = self._stop(process)
         if nanoseconds is not None:
             what = f"end of the pause of the replica {process.name}"
             resume = partial(self.resume, process)
-            stop.end = world.scheduler.fault_timer(world.nanoseconds + nanoseconds, resume, what)
+            stop.end = self._scheduler.fault_timer(
+                self._clock.nanoseconds + nanoseconds, resume, what
+            )
 
     def resume(self, process: ReplicaProcess) -> None:
         """Let a process continue, if it is paused."""
         if process.is_killed or process.system not in self.stopped:
             return
-        world = self._world
-        world.note("fault", "/faults", "/faults", f"the replica {process.name} continues")
+        self._record.note("fault", "/faults", "/faults", f"the replica {process.name} continues")
         stop = self.stopped.pop(process.system)
         for timer in (*stop.expiries, stop.end):
             if timer is not None:
                 timer.cancel()
         for timer in stop.timers:
-            world.timers.insert(timer)
+            self._timers.insert(timer)
         for wake_up in stop.wake_ups:
-            wake_up.since = world.nanoseconds
-        world.wake_ups.ready += stop.wake_ups
-        world.wake_ups.ready.sort(key=lambda wake_up: wake_up.order[1])
-        world.loop().ready.extend(stop.callbacks)
+            wake_up.since = self._clock.nanoseconds
+        self._wake_ups.ready += stop.wake_ups
+        self._wake_ups.ready.sort(key=lambda wake_up: wake_up.order[1])
+        self._loop.release_callbacks(process.system)
 
     def kill(self, process: ReplicaProcess) -> None:
         """End a process as SIGKILL does."""
-        world = self._world
         system = process.system
-        world.note("fault", "/faults", "/faults", f"the replica {process.name} was killed")
+        self._record.note("fault", "/faults", "/faults", f"the replica {process.name} was killed")
         process.is_killed = True
         stop = self._stop(process)
-        stop.suspended += world.loop().unfinished()
+        stop.suspended += self._loop.unfinished()
         stop.suspended += system.runs
         system.start_nothing_more()
         for cell in [cell for cell in system.cells.values() if cell.parent is None]:
-            world.crashes.cut(cell)
+            self._crashes.cut(cell)
         for run in system.runs:
             error = RuntimeError(f"run_free: the system {quoted(system.name)} was killed")
             if run.fiber.on_end is not None:
                 run.fiber.on_end(Died(error))
         shutdown_of(system).kill()
-        world.systems.remove(system)  # what it waits for is no deadlock
+        self._participants.systems.remove(system)  # what it waits for is no deadlock
         for replica in process.states:
             replica.kill()
 
     def _stop(self, process: ReplicaProcess) -> _Stop:
         """Stop a process, unless it is paused already. Its leases expire if it stays so."""
-        world = self._world
         if process.system in self.stopped:
             stop = self.stopped[process.system]
             if stop.end is not None:
                 stop.end.cancel()
             return stop
         stop = self.stopped[process.system] = _Stop()
+        self._loop.hold_callbacks(process.system)
         for lease in process.leases():
-            when = world.nanoseconds + round(lease.seconds * SECOND)
+            when = self._clock.nanoseconds + round(lease.seconds * SECOND)
             what = f"end of the lease of the replica {process.name}"
             expire = partial(self._expire, process, lease)
-            stop.expiries.append(world.scheduler.fault_timer(when, expire, what))
+            stop.expiries.append(self._scheduler.fault_timer(when, expire, what))
         return stop
 
     def _expire(self, process: ReplicaProcess, lease: ExpiringLease) -> None:
         lease.expire()
         what = f"check of the lease of the replica {process.name}"
-        notice = self._world.scheduler.fault_timer(self._world.nanoseconds, lease.end, what)
+        notice = self._scheduler.fault_timer(self._clock.nanoseconds, lease.end, what)
         notice.system = process.system
 
     # ------------------------------------------------------------ keeping events back
 
     def hold_events(self) -> None:
         """Take out the wake-ups and timers of stopped processes. Call it before each step."""
-        wake_ups = self._world.wake_ups
+        wake_ups = self._wake_ups
         wake_ups.ready = self._without_stopped(wake_ups.ready)
         wake_ups.waiting = self._without_stopped(wake_ups.waiting)
-        queue = self._world.timers.queue
+        queue = self._timers.queue
         held = [timer for timer in queue if timer.system in self.stopped]
         for timer in held:
             assert timer.system is not None
@@ -296,12 +300,3 @@ class Replicas:
         if system not in self.stopped:
             return False
         return not (isinstance(event, MessageArrival) and self.processes[system].is_killed)
-
-    def run(self, callback: SimulatedHandle) -> None:
-        """Run a callback in its process, or keep it until that continues."""
-        if callback.system in self.stopped:
-            self.stopped[callback.system].callbacks.append(callback)
-            return
-        self.acting = callback.system
-        callback.run()
-        self.acting = None

@@ -24,7 +24,7 @@ from typing_extensions import override
 from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation.events.events import MessageArrival, TakingFromInbox, short
 from effactor_interpreters.simulation.events.in_flight import EventsInFlight
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import current_world
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -290,7 +290,7 @@ class Accesses:
 
     def add(self, frame: FrameType, node: ast.expr, operation: str) -> None:
         """Note what an instruction is about to use."""
-        world = current_world()
+        world = current_world.get()
         choices = 0 if world is None else len(world.tape.choices)
         try:
             for place in places(frame, node, operation, self._scopes):
@@ -303,16 +303,16 @@ class Accesses:
 
     def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
         """Trace the user's functions, and learn who asks whom."""
-        code, world = frame.f_code, current_world()
+        code, world = frame.f_code, current_world.get()
         # While the system is made, the generated methods of its dataclasses look like user code.
-        if world is None or world.system is None:
+        if world is None or world.participants.system is None:
             return None
         if code is _SENDS:
             event = frame.f_locals["event"]
             if event.reply is not None:
-                self._asked[event.key] = self._asking(frame, short(world.sender()))
+                self._asked[event.key] = self._asking(frame, short(world.participants.sender()))
         elif code in _ARRIVES:
-            self._arrival = world.steps, frame.f_locals["self"]
+            self._arrival = world.counters.steps, frame.f_locals["self"]
         if not is_users(code.co_filename):
             return None
         if isinstance(getattr(frame.f_trace, "__self__", None), _Traced):
@@ -323,10 +323,15 @@ class Accesses:
             for name in getattr(inner, "co_freevars", ()):
                 if (code, name) in self._scopes:
                     self._scopes[inner, name] = self._scopes[code, name]
-        outer, path = _active_calls(frame.f_back), world.sender()
+        outer, path = _active_calls(frame.f_back), world.participants.sender()
         call = _Traced(self, self._calls.total(), outer[0].who if outer else short(path))
         step, event = self._arrival
-        if not outer and step == world.steps and event is not None and event.target == path:
+        if (
+            not outer
+            and step == world.counters.steps
+            and event is not None
+            and event.target == path
+        ):
             call.who = f"{short(path)} for {event.what}"
             call.asked = self._asked.get(event.key, ())
         frame.f_trace_lines = False

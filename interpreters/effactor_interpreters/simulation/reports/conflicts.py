@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from effactor.errors import Violation
 from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, UniformRandom
 from effactor_interpreters.simulation.reports.accesses import Access, Accesses, TracedCall, calls_in
-from effactor_interpreters.simulation.reports.explain import place
-from effactor_interpreters.simulation.world.findings import has_passed
+from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.scenario.run import has_passed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

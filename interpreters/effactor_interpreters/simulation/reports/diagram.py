@@ -27,7 +27,7 @@ from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-    from effactor_interpreters.simulation.exploration.explore import Failure
+    from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 
 _LONGEST: Final = 32
@@ -151,7 +151,7 @@ class _Words(str):
     __repr__ = str.__str__
 
 
-def with_untraced(failure: Failure, drawn: Iterable[TraceRecord]) -> tuple[TraceRecord, ...]:
+def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[TraceRecord, ...]:
     """Add dead letters, messages that a timer has beaten, and waits to the records of a diagram.
 
     Returns:
@@ -204,7 +204,7 @@ _ALIKE: Final = re.compile(
 """A sentence on two who have one name for people, as the tasks of a library have its caller's."""
 
 
-def with_clients(failure: Failure) -> Failure:
+def with_clients(failure: FailureFacts) -> FailureFacts:
     """Name the tasks and programs of a failure as people know them.
 
     Returns:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-import traceback
 from pathlib import Path
 from shutil import get_terminal_size
 from textwrap import wrap
@@ -16,11 +15,8 @@ from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, brief, sentence
 from effactor.traces._trace import Trace
-from effactor_interpreters.fibers.source_lines import is_machinery, is_users
 from effactor_interpreters.simulation.choices.conditions import USUAL, plural
 from effactor_interpreters.simulation.events.events import (
-    MessageArrival,
-    SimulatedEvent,
     short,
 )
 from effactor_interpreters.simulation.events.timers import ending
@@ -33,49 +29,19 @@ from effactor_interpreters.simulation.reports.diagram import (
     with_clients,
     with_untraced,
 )
-from effactor_interpreters.simulation.world.recursion import in_traceback
-from effactor_interpreters.simulation.world.wait_graph import DURABLE_RUN
+from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.scenario.recording import LATE_ENDING
+from effactor_interpreters.simulation.stepping.recursion import in_traceback
+from effactor_interpreters.simulation.world.participants import DURABLE_RUN
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from effactor_interpreters.simulation.exploration.explore import Failure
-    from effactor_interpreters.simulation.world.next_events import ToldDeviation
+    from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 
 SWEEP: Final = "crash_sweep"
 """The strategy in the results of this function."""
-_LATE: Final = " s late"
-
-_LONG_HELD: Final = 8
-"""From so many steps on, a report says for how long an event was held back."""
-
-
-def in_words(deviation: ToldDeviation) -> str:
-    """Say how one choice differed from the default order.
-
-    Returns:
-        Text such as `inventory received Look('tea') from checkout#2 before
-        Take('tea') from checkout#1`.
-    """
-    event = deviation.event
-    order = _order_in_words(event, deviation.overtaken)
-    if deviation.late:
-        return f"{order}, which was {deviation.late:g}{_LATE}"
-    if deviation.held_for >= _LONG_HELD and not event.is_another_way:
-        return f"{order}, which was held back for {deviation.held_for} steps"
-    return order
-
-
-def _order_in_words(event: SimulatedEvent, default: SimulatedEvent) -> str:
-    if event.describe() == default.describe():
-        return f"{event.describe()} (the second of two) before {default.describe()} (the first)"
-    if event.is_another_way:
-        return event.describe()  # it says in what it differs
-    same = event.target == default.target
-    if same and isinstance(event, MessageArrival) and isinstance(default, MessageArrival):
-        return f"{event.describe()} before {default.what} from {short(default.source)}"
-    return f"{event.describe()} before {default.describe()}"
 
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
@@ -111,20 +77,6 @@ def _happening(record: TraceRecord) -> str:
             return f"{source}: {sentence(record)}"
 
 
-def place(error: BaseException) -> str:
-    """Say in which line of the user's code an exception was raised.
-
-    Returns:
-        File, line and its text; empty if no line of the user's had a part in it.
-    """
-    frames = traceback.extract_tb(error.__traceback__)[::-1]
-    others = [frame for frame in frames if not is_machinery(frame.filename)]
-    own = [frame for frame in others if is_users(frame.filename)]
-    for frame in own or others:
-        return f"{Path(frame.filename).name}:{frame.lineno}: {frame.line}"
-    return ""
-
-
 _DEVIATIONS: Final = 8
 _CAUSES: Final = 2  # deviations that stand for the cause
 _ERROR_LINES: Final = 8  # of a finding, at least
@@ -136,7 +88,7 @@ _SCREEN: Final = 80  # lines
 _LINE: Final = 400
 
 
-def explain(failure: Failure, width: int | None = None) -> str:
+def explain(failure: FailureFacts, width: int | None = None) -> str:
     """Explain a failure in one screen.
 
     Args:
@@ -172,7 +124,7 @@ def _fitted(lines: Iterable[str], width: int | None) -> Iterator[str]:
             yield from wrap(line, max(width, _NARROWEST), subsequent_indent=indent)
 
 
-def _story(failure: Failure, width: int | None) -> list[str]:
+def _story(failure: FailureFacts, width: int | None) -> list[str]:
     """Say how the failure came about, and how to replay it."""
     error = failure.error
     lines = [f"  weak:    {weakness}" for weakness in weaknesses(failure)]
@@ -203,7 +155,7 @@ def _story(failure: Failure, width: int | None) -> list[str]:
     return [*lines, f'{_REPLAY}{call}"{failure.token}"{servers})']
 
 
-def mermaid_of(failure: Failure) -> str:
+def mermaid_of(failure: FailureFacts) -> str:
     """Draw the events on which a failure depends."""
     failure = with_clients(failure)
     marks = _marks(failure)
@@ -211,19 +163,19 @@ def mermaid_of(failure: Failure) -> str:
     return to_mermaid(folded.records, folded.notes(marks))
 
 
-def summary(failure: Failure) -> str:
+def summary(failure: FailureFacts) -> str:
     """Say in the words of the search how a failure came about."""
     said = _causes(failure) or failure.deviations[:_CAUSES]
     return "; ".join(said) or _never(failure) or "it fails in the default order"
 
 
-def how_found(failure: Failure) -> list[str]:
+def how_found(failure: FailureFacts) -> list[str]:
     """Say how the search has found a failure, and what it knows about its cause."""
     lines = [_how(failure), *failure.deviations, *_hint(failure), *_causes(failure)]
     return [one_line(line, _LINE) for line in (*lines, *_notes(failure.error))]
 
 
-def command(failure: Failure) -> str:
+def command(failure: FailureFacts) -> str:
     """Say how to replay it: on the command line, if that finds the scenario."""
     if failure.command:
         return failure.command
@@ -240,16 +192,16 @@ def command(failure: Failure) -> str:
     return f'replay({failure.scenario}, "{failure.token}"{arguments})'
 
 
-def weaknesses(failure: Failure) -> list[str]:
+def weaknesses(failure: FailureFacts) -> list[str]:
     """Say that a failure may never happen on asyncio's own loop, if that is so."""
-    if not failure.needs_any_order:
+    if not failure.runs_in_asyncio_order:
         return []
     runs = plural(failure.runs_in_asyncio_order, "run")
     order = "asyncio does not produce this order of ready tasks"
     return [f'{order}; with order="asyncio", no failure was found in {runs}']
 
 
-def _causes(failure: Failure) -> list[str]:
+def _causes(failure: FailureFacts) -> list[str]:
     said = (failure.conflict, in_traceback(failure.error), *failure.died)
     return [one_line(cause, _LINE) for cause in said if cause]
 
@@ -262,7 +214,7 @@ def _notes(error: BaseException) -> list[str]:
     return [line for each in getattr(error, "__notes__", ()) for line in each.splitlines()]
 
 
-def _never(failure: Failure) -> str:
+def _never(failure: FailureFacts) -> str:
     """Say of what no schedule has done how many there were; empty for another failure."""
     if not isinstance(failure.error, Violation) or failure.error.kind != "sometimes":
         return ""
@@ -270,7 +222,7 @@ def _never(failure: Failure) -> str:
     return f"it never happened in {runs} ({_search(failure, failure.conditions)})"
 
 
-def _how(failure: Failure) -> str:
+def _how(failure: FailureFacts) -> str:
     if failure.strategy == SWEEP:
         return f"found by run {failure.schedule:,} of the crash sweep"
     if not failure.schedule:
@@ -287,11 +239,11 @@ def _how(failure: Failure) -> str:
     return f"{found}; shrunk to {_counted(failure)}"
 
 
-def _search(failure: Failure, conditions: Iterable[str]) -> str:
+def _search(failure: FailureFacts, conditions: Iterable[str]) -> str:
     return ", ".join([f"strategy {failure.strategy}", f"seed {failure.seed}", *conditions])
 
 
-def _counted(failure: Failure) -> str:
+def _counted(failure: FailureFacts) -> str:
     """Say how many faults and deviations there are."""
     faults = len(failure.faults)
     deviations = len(failure.deviations) - faults
@@ -301,9 +253,9 @@ def _counted(failure: Failure) -> str:
     return " and ".join(said)
 
 
-def _hint(failure: Failure) -> list[str]:
+def _hint(failure: FailureFacts) -> list[str]:
     hints: list[str] = []
-    if any(text.endswith(_LATE) for text in failure.deviations):
+    if any(text.endswith(LATE_ENDING) for text in failure.deviations):
         hints.append("if your system is never so late, explore with a smaller max_delay")
     elif "order asyncio" in failure.conditions and any("sleep of" in t for t in failure.deviations):
         hints.append("a sleep stands for work, whose length varies; jitter=0 makes sleeps exact")
@@ -312,13 +264,13 @@ def _hint(failure: Failure) -> list[str]:
     return [f"    {hint}" for hint in hints]
 
 
-def _marks(failure: Failure) -> dict[int, str]:
+def _marks(failure: FailureFacts) -> dict[int, str]:
     marks = dict.fromkeys(failure.steps, "<- differs from the default order")
     marks |= dict.fromkeys(failure.cause_steps, "<- cause")
     return marks | dict.fromkeys(failure.fault_steps, "<- fault")
 
 
-def _slice(failure: Failure) -> tuple[TraceRecord, ...]:
+def _slice(failure: FailureFacts) -> tuple[TraceRecord, ...]:
     kept = frozenset(failure.relevant)
     records = [r for r in failure.trace if not kept or r.step in kept]
     if any(name.startswith(DURABLE_RUN) for name in failure.clients.values()):
@@ -328,5 +280,5 @@ def _slice(failure: Failure) -> tuple[TraceRecord, ...]:
     return tuple(records)
 
 
-def _drawn(failure: Failure) -> tuple[TraceRecord, ...]:
+def _drawn(failure: FailureFacts) -> tuple[TraceRecord, ...]:
     return with_untraced(failure, _slice(failure))

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.traces._steps import DiagramStep, KeyedSteps
-    from effactor_interpreters.simulation.exploration.explore import Failure
+    from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 _TITLE: Final = 100  # characters
 _ERROR: Final = 4_000  # characters
@@ -48,14 +48,14 @@ class ComparedRuns(NamedTuple):
         is_repeated: Whether the run has failed in the same way again.
     """
 
-    failure: Failure
+    failure: FailureFacts
     failing: KeyedSteps
     passing: KeyedSteps
     is_repeated: bool
     story: Story | None
 
 
-def compare_runs(failure: Failure, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
+def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
     """Repeat the failing and the passing run; *observe* runs a token."""
     runs = [observe(token) for token in (failure.token, failure.passing_token) if token]
     if runs[-1].error is not None:
@@ -113,7 +113,7 @@ def failure_element(runs: ComparedRuns) -> str:
     return element("".join(parts))
 
 
-def _heading(failure: Failure) -> str:
+def _heading(failure: FailureFacts) -> str:
     error = failure.error
     title = title_of(error)
     where = "a crash sweep" if failure.strategy == explain.SWEEP else failure.scenario
@@ -124,7 +124,7 @@ def _heading(failure: Failure) -> str:
     return f'{heading}<pre class="error">{safe(rest)}</pre>' if rest else heading
 
 
-def _story_of_search(failure: Failure, steps: KeyedSteps) -> Story:
+def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> Story:
     """Use the words of the search, and number what it has changed or what waits for ever."""
     marked = {*failure.steps, *failure.fault_steps}
     chosen: set[DiagramStep] = set()
@@ -140,7 +140,7 @@ def _story_of_search(failure: Failure, steps: KeyedSteps) -> Story:
     return Story([explain.summary(failure)], ordered[:_NUMBERED])
 
 
-def _add_remarks(failure: Failure, twins: dict[DiagramStep, DiagramStep | None]) -> None:
+def _add_remarks(failure: FailureFacts, twins: dict[DiagramStep, DiagramStep | None]) -> None:
     deaths = [text.partition(" died ")[2] for text in failure.deviations if "process died " in text]
     are_timers_alike = True  # after a timer that only this run has, others may be mismatched
     for step, twin in twins.items():

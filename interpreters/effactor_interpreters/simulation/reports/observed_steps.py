@@ -31,7 +31,7 @@ from effactor_interpreters.simulation.reports.observer import (
 )
 from effactor_interpreters.simulation.reports.statement_order import is_noise, noise_in
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
-from effactor_interpreters.simulation.world.wait_graph import DURABLE_RUN
+from effactor_interpreters.simulation.world.participants import DURABLE_RUN
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Mapping, Sequence
@@ -176,7 +176,7 @@ class _StepMaker:
             self._time = record.time
             self._has_waited = True
             if entry.world is not None:
-                self._names = entry.world.clients.names
+                self._names = entry.world.participants.clients.names
             if record.kind in _DRAWN and record.step not in noise:
                 self._add_record(record, entry)
             if record.step in late:

@@ -41,14 +41,14 @@ from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.reports.accesses import Accesses, MemoryPlace, places
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import current_world
+from effactor_interpreters.simulation.stepping.stepper import Stepper
 from effactor_interpreters.simulation.world.record import RecordEntry
-from effactor_interpreters.simulation.world.stepping import Stepper
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _WORK: Final = 100_000  # parts of values that are copied; that takes about a second
 _LINE: Final = 200  # characters
@@ -173,8 +173,8 @@ class StepObserver(Accesses):
     @override
     def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
         code = frame.f_code
-        world = current_world()
-        if world is None or world.system is None or world.has_ended:
+        world = current_world.get()
+        if world is None or world.participants.system is None or world.record.has_ended:
             return None
         if self._stops():
             return None
@@ -190,7 +190,7 @@ class StepObserver(Accesses):
             self._end_write()
             self._end_turn()
         elif code is _CREATES_LOCK:
-            self._name_lock(frame.f_locals["self"], self.last_line(world.sender()))
+            self._name_lock(frame.f_locals["self"], self.last_line(world.participants.sender()))
         elif code is _RELEASES:
             self._note_lock(world, frame, "release")
         elif code is _ACQUIRES:
@@ -200,7 +200,9 @@ class StepObserver(Accesses):
 
     def _note_site(self, world: SimulatedWorld, frame: FrameType, line: SourceLine) -> None:
         self._work += 1
-        self._sites.setdefault(world.sender(), []).append(_CallSite(world.events, line))
+        self._sites.setdefault(world.participants.sender(), []).append(
+            _CallSite(world.counters.events, line)
+        )
         if frame.f_code in _BUILDERS:
             subject = frame.f_locals[_BUILDERS[frame.f_code]]
             self._built[id(subject)] = (subject, line)
@@ -215,7 +217,7 @@ class StepObserver(Accesses):
         if isinstance(event, TakingFromInbox):
             number += 1  # it has the number of the event before it
         line = self.last_line(given["source"], number)
-        if line is None or given["source"] in world.clients.durable_steps:
+        if line is None or given["source"] in world.participants.clients.durable_steps:
             # The body of a durable program only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
             _, line = self._built.get(id(built), (None, None))
@@ -234,12 +236,12 @@ class StepObserver(Accesses):
 
     def _enter(self, world: SimulatedWorld, frame: FrameType) -> None:
         """Learn that code of the user's begins or resumes."""
-        path = world.sender()
+        path = world.participants.sender()
         is_loading = frame.f_code.co_name == "load_state"
         if self._active is not None and self._active.path == path and not is_loading:
             return
         self._end_turn()
-        cell = world.cell_at(path)
+        cell = world.participants.cell_at(path)
         actor = getattr(cell, "actor", None)
         if actor is not None and not _is_setting_up(frame):
             self._active = _ActiveActor(path, actor, self._state_of(actor))
@@ -271,14 +273,14 @@ class StepObserver(Accesses):
     @override
     def add(self, frame: FrameType, node: ast.expr, operation: str) -> None:
         self._end_write()
-        world = current_world()
-        if world is None or world.has_ended:
+        world = current_world.get()
+        if world is None or world.record.has_ended:
             return
-        path = world.sender()
+        path = world.participants.sender()
         if self._active is not None and self._active.path != path:
             self._end_turn()
         self._work += 1
-        if self._stops() or world.cell_at(path) is not None or _is_setting_up(frame):
+        if self._stops() or world.participants.cell_at(path) is not None or _is_setting_up(frame):
             return
         found: list[MemoryPlace] = []
         with suppress(AttributeError, LookupError):  # the place of the expression is unknown
@@ -321,19 +323,21 @@ class StepObserver(Accesses):
         self._locks[lock] = name if count == 1 else f"{name}#{count}"
 
     def _acquiring(self, frame: FrameType, event: str, result: object) -> Any:
-        world = current_world()
+        world = current_world.get()
         if event == "return" and world is not None:
             if result is True:
                 self._note_lock(world, frame, "acquire")
             elif result is not None:  # the future for which it waits
-                self.awaited_locks[world.sender()] = self._locks.get(frame.f_locals["self"], "")
+                self.awaited_locks[world.participants.sender()] = self._locks.get(
+                    frame.f_locals["self"], ""
+                )
         return self._acquiring
 
     def _note_lock(self, world: SimulatedWorld, frame: FrameType, verb: str) -> None:
         lock = frame.f_locals["self"]
         if lock not in self._locks:
             self._name_lock(lock, None)
-        path = world.sender()
+        path = world.participants.sender()
         self.awaited_locks.pop(path, None)
         self._latest.uses.append(LockUse(path, verb, self._locks[lock], self.last_line(path)))
 
@@ -360,7 +364,7 @@ def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
     if frame.f_code.co_flags & (CO_COROUTINE | CO_GENERATOR | CO_ASYNC_GENERATOR):
         return True
     owner: object = frame.f_locals.get("self")
-    sender = getattr(world.cell_at(world.sender()), "actor", None)
+    sender = getattr(world.participants.cell_at(world.participants.sender()), "actor", None)
     return owner is sender or not issubclass(class_of(owner), Actor)
 
 

@@ -16,13 +16,13 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, short
+from effactor_interpreters.simulation.scenario.run import has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
     DatabaseRequest,
     RequestOutcome,
     RequestRole,
 )
-from effactor_interpreters.simulation.world.findings import has_passed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator, Sequence

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from effactor.errors import Deadlock
 from effactor.traces._sequence import duration
-from effactor_interpreters.simulation.reports.explain import place
+from effactor_interpreters.simulation.sandbox.call_sites import place
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from effactor.traces._snapshot import ValueSnapshot
     from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
-    from effactor_interpreters.simulation.exploration.explore import Failure
+    from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 _ROOM: Final = 36  # characters of a message in the sentence
 _COMPARED: Final = 400  # steps on one actor or variable that are compared in pairs
@@ -66,7 +66,7 @@ class Story(NamedTuple):
         return "".join(texts)
 
 
-def story_of(failure: Failure, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
+def story_of(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
     """Find the story of a search's failure. *passing* is empty if no passing run is known."""
     steps = list(failing.values())
     story = _deadlock(failure, steps) or _statements(failure, steps)
@@ -95,7 +95,7 @@ def _last(steps: Iterable[DiagramStep]) -> DiagramStep | None:
 # ---------------------------------------------------------------- two steps have changed places
 
 
-def _swap(failure: Failure, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
+def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
     relevant = {0, *failure.relevant}
     swaps = [
         pair
@@ -210,7 +210,7 @@ def _repetition(first: DiagramStep, later: Iterable[DiagramStep]) -> DiagramStep
 # ---------------------------------------------------------------- deadlocks
 
 
-def _deadlock(failure: Failure, steps: Sequence[DiagramStep]) -> Story | None:
+def _deadlock(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | None:
     """Tell who waits for whom in a circle, and where each has got what another one needs."""
     is_in_database = any(
         step.kind == "note" and step.label.head.startswith("failed: deadlock") for step in steps
@@ -262,7 +262,7 @@ def _held_locks(steps: Iterable[DiagramStep]) -> list[DiagramStep]:
 # ---------------------------------------------------------------- databases
 
 
-def _statements(failure: Failure, steps: Sequence[DiagramStep]) -> Story | None:
+def _statements(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | None:
     """Use the sentence of `statement_cause`, which has tried both orders."""
     pair = [step for step in steps if step.record in failure.cause_steps]
     said = _STATEMENTS.fullmatch(failure.conflict)

@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Final
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.source_lines import is_machinery, line_of
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.world.participants import current_participants
 
 if TYPE_CHECKING:
     from types import FrameType
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 _POP_TOP: Final = opmap["POP_TOP"]
 _TAKES_OUT: Final = re.compile(r"\b(pop|popleft|popitem|heappop|get_nowait|next|dry_run)\(")
@@ -50,11 +50,11 @@ def install(patches: Patches) -> None:
 def _discards_new_program(frame: FrameType) -> bool:
     """Tell whether the value that a frame drops now is a program that a call has just built."""
     code = frame.f_code
-    world = current_world()
+    participants = current_participants.get()
     earlier_instructions = code.co_code[: frame.f_lasti : 2].rstrip(b"\0")  # zeros are caches
-    if world is None or not opname[earlier_instructions[-1]].startswith("CALL"):
+    if participants is None or not opname[earlier_instructions[-1]].startswith("CALL"):
         return False
     # What `sim.run` returns to a scenario may hold programs, too.
-    if not code.co_flags & inspect.CO_GENERATOR and world.sender() == SCENARIO:
+    if not code.co_flags & inspect.CO_GENERATOR and participants.sender() == SCENARIO:
         return False
     return not _TAKES_OUT.search(linecache.getline(code.co_filename, frame.f_lineno))

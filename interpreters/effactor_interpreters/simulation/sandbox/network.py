@@ -17,16 +17,16 @@ from zlib import crc32
 
 from typing_extensions import override
 
+from effactor_interpreters.simulation.internals.asyncio_internals import OpenLoop, patch_real_loops
+from effactor_interpreters.simulation.internals.current import is_simulated
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox import sockets
-from effactor_interpreters.simulation.sandbox.asyncio_internals import OpenLoop, patch_real_loops
-from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
+from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _Socket: Final = socket.socket  # a test may replace the name
 _getaddrinfo: Final = _socket.getaddrinfo
@@ -41,13 +41,13 @@ class NetworkLoop(OpenLoop):
         network: None until the run uses one.
     """
 
-    _world: SimulatedWorld
+    _new_network: Callable[[], sockets.Network]
     network: sockets.Network | None = None
 
     @override
     def open_network(self) -> sockets.Network:
         if self.network is None:
-            self.network = sockets.Network(self._world)
+            self.network = self._new_network()
         return self.network
 
     @override
@@ -108,7 +108,7 @@ def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kw
 
 def _new(cls: Any, *args: Any, fileno: Any = None, **_kwargs: Any) -> Any:
     fileno = args[3] if args[3:] else fileno
-    if current_world() is not None and (fileno is None or fileno >= sockets.FIRST_FD):
+    if is_simulated() and (fileno is None or fileno >= sockets.FIRST_FD):
         if fileno is not None or not (cls is _Socket or issubclass(cls, sockets.MemorySocket)):
             raise escape(f"{cls.__name__}() with a simulated socket, or of a subclass,")
         cls = sockets.MemorySocket if cls is _Socket else cls
@@ -136,7 +136,7 @@ def _select_in_memory(
     def is_any_ready() -> bool:
         return bool(ready_for(EVENT_READ, read) or ready_for(EVENT_WRITE, write))
 
-    threads = network.world.threads
+    threads = network.threads
     if timeout != 0 and not is_any_ready():
         if threads.running is None:
             advice = "it would block the event loop; use a client for asyncio, or a thread"
@@ -172,10 +172,10 @@ def install(patches: Patches) -> None:
     """Make sockets in memory and look names up there, where a simulation runs."""
 
     def replace(module: Any, name: str, simulated: Callable[..., Any]) -> None:
-        def call(world: Any, /, *args: Any, **kwargs: Any) -> Any:
-            return simulated(world.loop().open_network(), *args, **kwargs)
+        def call(open_network: Callable[[], sockets.Network], /, *args: Any, **kwargs: Any) -> Any:
+            return simulated(open_network(), *args, **kwargs)
 
-        patches.put_inside(module, name, call)
+        patches.put_inside(sockets.network_opener, module, name, call)
 
     patches.put(_Socket, "__new__", staticmethod(_new))
     replace(socket, "socketpair", _pair)

@@ -13,17 +13,8 @@ from inspect import CO_VARARGS, CO_VARKEYWORDS
 from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Final
 
-from effactor_interpreters.simulation.sandbox.patches import current_world
-
 _SLEEPING_PACKAGES: Final = frozenset(("asyncio", "anyio"))
 """Their function `sleep` does nothing else, so its caller is the one who sleeps."""
-
-
-def declare_test(function: object) -> None:
-    """Tell the running simulation that a function is its test."""
-    world = current_world()
-    if world is not None:
-        world.loop().test_functions.append(function)
 
 
 def is_pause(frame: FrameType, coroutine: object, test_functions: list[object]) -> bool:

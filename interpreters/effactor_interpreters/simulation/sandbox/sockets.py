@@ -36,6 +36,7 @@ import gc
 import os
 import socket
 import struct
+from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -43,19 +44,29 @@ from itertools import count, cycle
 from os import access, unlink  # before a test replaces them, to forbid calls that block
 from selectors import EVENT_READ, EVENT_WRITE, SelectorKey, SelectSelector
 from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.asyncio_internals import abandon_transport, run_handle
-from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.internals.asyncio_internals import (
+    abandon_transport,
+    run_handle,
+)
+from effactor_interpreters.simulation.internals.current import Current
+from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Sequence
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor.faults._fault import Kind
+    from effactor_interpreters.simulation.internals.handles import SimulatedHandle
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+    from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 AF_UNIX: Final[int] = getattr(socket, "AF_UNIX", -2)
 
@@ -121,6 +132,10 @@ class Gateway(Protocol):
 class Network(SelectSelector):
     """The sockets of one run, and the selector of its loop.
 
+    Args:
+        call_soon: That of the loop.
+        fault: Decides which outcome a fault of a kind has at an address; None if all goes well.
+
     Attributes:
         sockets: Those that are open, by file descriptor.
         transports: asyncio's own table of them.
@@ -132,9 +147,29 @@ class Network(SelectSelector):
         splits: How many more packets may arrive in two parts.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        *,
+        clock: VirtualClock,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        scheduler: EventScheduler,
+        threads: SimulatedThreads,
+        max_delay: float,
+        call_soon: Callable[..., SimulatedHandle],
+        fault: Callable[[Kind, str, Sequence[str]], str | None],
+    ) -> None:
         super().__init__()
-        self.world: SimulatedWorld = world
+        self.clock = clock
+        self.counters = counters
+        self.record = record
+        self.threads = threads
+        self.max_delay = max_delay
+        self.call_soon = call_soon
+        self._participants = participants
+        self._scheduler = scheduler
+        self._fault = fault
         self.sockets: WeakValueDictionary[int, MemorySocket] = WeakValueDictionary()
         self.transports: WeakValueDictionary[int, Any] = WeakValueDictionary()
         self.unix_servers: dict[Any, int] = {}
@@ -146,7 +181,7 @@ class Network(SelectSelector):
         self._fds, self._ports = count(FIRST_FD), cycle(_PORTS)
         self._busy_until = self._busy_since = -1  # a time, and a step
         self._collects = gc.isenabled()
-        if not world.loop().is_closed():  # else `end` may never come
+        if not record.has_ended:  # else `end` may never come
             gc.disable()
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
@@ -166,34 +201,32 @@ class Network(SelectSelector):
 
     def expect(self, fd: int, packets: list[Packet], gateway: Gateway | None) -> None:
         """Let one of them arrive. Once packets have long kept the clock still, they take time."""
-        world = self.world
         ways: dict[Any, Any] = {each: partial(self._arrive, fd, each) for each in packets}
-        if world.nanoseconds > self._busy_until:
-            self._busy_until, self._busy_since = world.nanoseconds, world.steps
+        if self.clock.nanoseconds > self._busy_until:
+            self._busy_until, self._busy_since = self.clock.nanoseconds, self.counters.steps
         if gateway is None:
-            arrive = partial(world.expect, world.sender(), SCENARIO, ways, prompt=True)
+            arrive = partial(
+                self._scheduler.expect, self._participants.sender(), SCENARIO, ways, prompt=True
+            )
         else:
-            arrive = partial(world.expect, gateway.sender, gateway.path, ways, prompt=True)
-        if world.steps - self._busy_since < world.max_steps // 10:
+            arrive = partial(
+                self._scheduler.expect, gateway.sender, gateway.path, ways, prompt=True
+            )
+        if self.counters.steps - self._busy_since < self.counters.max_steps // 10:
             arrive()
         else:  # near the limit of steps, longer: a loop may be waiting for a distant timer
-            seconds = 0.001 if world.steps < world.max_steps * 3 // 4 else 0.25
-            self._busy_until = world.call_later(seconds, arrive, "transfer of a packet").when
+            seconds = 0.001 if self.counters.steps < self.counters.max_steps * 3 // 4 else 0.25
+            self._busy_until = self._scheduler.call_later(
+                seconds, arrive, "transfer of a packet"
+            ).when
 
     def _arrive(self, fd: int, packet: Packet) -> None:
         if receiver := self.sockets.get(fd):  # events are kept, and must not keep it open
             receiver._arrive(packet)
 
-    def fault(self, kind: Any, address: str, *outcomes: str) -> str | None:
+    def fault(self, kind: Kind, address: str, *outcomes: str) -> str | None:
         """Decide what goes wrong with a connection to *address*; None if all goes well."""
-        world, injector = self.world, self.world.injector
-        if injector is None or not address:
-            return None
-        outcome = injector.call(kind, address, outcomes)
-        if outcome is not None:
-            words = world.record.faults[-1].event.describe().removeprefix("fault: ")
-            world.note("fault", world.sender(), world.sender(), words)
-        return outcome
+        return self._fault(kind, address, outcomes) if address else None
 
     def end(self) -> None:
         """Close all that is left, so that no finalizer warns, or acts in a later run."""
@@ -206,6 +239,10 @@ class Network(SelectSelector):
                 unlink(path)  # noqa: PTH108
         if self._collects:
             gc.enable()
+
+
+network_opener: Final = Current[Callable[[], Network]]()
+"""Returns the network of the run, which is made on first use: most runs have none."""
 
 
 class MemorySocket(socket.socket):
@@ -240,7 +277,9 @@ class MemorySocket(socket.socket):
         self._timeout = 0.0 if type > SOCK_STREAM else socket.getdefaulttimeout()
         self._options: dict[tuple[int, int], Any] = {**_BUFFERS}
         self._unread = bytearray()
-        self._network: Network = cast("Any", current_world()).loop().open_network()
+        open_network = network_opener.get()
+        assert open_network is not None
+        self._network: Network = open_network()
         self._fd = next(self._network._fds)
         self._network.sockets[self._fd] = self
         if family != AF_UNIX:
@@ -256,9 +295,9 @@ class MemorySocket(socket.socket):
         return self._network.sockets.get(self._peer_fd)
 
     def _is_late(self) -> bool:
-        world = self._network.world
-        is_overdue = bool(self._news) and self._sent_at < world.nanoseconds
-        return is_overdue and self._timeout == 0 and world.conditions.max_delay > 0
+        network = self._network
+        is_overdue = bool(self._news) and self._sent_at < network.clock.nanoseconds
+        return is_overdue and self._timeout == 0 and network.max_delay > 0
 
     def _readable(self) -> int:
         return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
@@ -287,8 +326,8 @@ class MemorySocket(socket.socket):
         self._is_expecting, network, size, cuts = True, self._network, self._in_flight, [""]
         # To split the replies of a real server would test its driver, and not the user's code.
         may_split = size > 1 and self.family != AF_UNIX and self._gateway is None
-        if may_split and network.world.conditions.max_delay > 0:
-            network.world.options.left_out["other ways to split packets"] = None
+        if may_split and network.max_delay > 0:
+            network.record.left_out["other ways to split packets"] = None
             if network.splits > 0 and self._sent_at >= 0:
                 cuts = list(_CUTS)[:size]
         network.expect(self._fd, [Packet(cut, self._words(), size) for cut in cuts], self._gateway)
@@ -303,7 +342,7 @@ class MemorySocket(socket.socket):
         return words.replace("{here}", here).replace("{there}", there)
 
     def _arrive(self, packet: Packet) -> None:
-        self._network.world.used()
+        self._network.record.used()
         packet.words, packet.size = self._words(), self._in_flight  # more may have been sent
         self._in_flight -= _CUTS[packet.cut](self._in_flight)
         if packet.cut:
@@ -314,15 +353,15 @@ class MemorySocket(socket.socket):
         self._call_soon(self._notify, self._watchers())
 
     def _call_soon(self, callback: Callable[..., None], *args: object) -> None:
-        self._network.world.loop().call_soon(callback, *args).woken_by_socket = self._woken
+        self._network.call_soon(callback, *args).woken_by_socket = self._woken
 
     def _notify(self, handles: list[Any]) -> None:
         self._is_expecting = False  # not before: the tasks that one read wakes precede the next
-        first_event = self._network.world.events + 1
+        first_event = self._network.counters.events + 1
         for handle in handles:
             if not handle.cancelled():
                 run_handle(handle)
-        self._woken = range(first_event, self._network.world.events + 1)
+        self._woken = range(first_event, self._network.counters.events + 1)
         if self._news:
             self.poll()
         # After the callbacks that they have queued, which often remove the reader or writer.
@@ -331,7 +370,7 @@ class MemorySocket(socket.socket):
     def _tell(self, news: str, data: bytes = b"") -> None:
         """Learn what the other end has done."""
         if not self._news:
-            self._sent_at = self._network.world.nanoseconds
+            self._sent_at = self._network.clock.nanoseconds
         self._news = news
         self._unread += data
         self._in_flight += len(data)
@@ -339,12 +378,12 @@ class MemorySocket(socket.socket):
 
     def _check(self, code: int = 0) -> None:
         """Begin a call: raise the error of that number, or that of a closed socket."""
-        self._network.world.used()
+        self._network.record.used()
         if code or self._fd < 0:
             raise _failure(errno.EBADF if self._fd < 0 else code)
 
     def _blocks_thread(self) -> bool:
-        return self._timeout != 0 and self._network.world.threads.running is not None
+        return self._timeout != 0 and self._network.threads.running is not None
 
     def _block_thread(self, call: str, event: int) -> None:
         """In a blocking call of a thread, let others run until it is ready for *event*."""
@@ -354,7 +393,7 @@ class MemorySocket(socket.socket):
         def is_ready() -> bool:
             return self._fd < 0 or bool(self.ready() & event)
 
-        threads = self._network.world.threads
+        threads = self._network.threads
         if is_ready():
             threads.let_others_run(f"socket.{call}")
         if not is_ready():
@@ -511,7 +550,7 @@ class MemorySocket(socket.socket):
     def _real_close(self) -> None:
         if self._fd < 0:
             return
-        self._network.world.used()
+        self._network.record.used()
         self._network.sockets.pop(self._fd, None)
         if peer := self._peer():
             if self._unread or self._options.get((SOL_SOCKET, socket.SO_LINGER)) == _NO_LINGER:

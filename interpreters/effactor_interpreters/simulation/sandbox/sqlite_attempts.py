@@ -12,7 +12,7 @@ from contextlib import closing, contextmanager
 from time import perf_counter  # the real clock: the library's own modules keep it
 from typing import Final, TypeAlias
 
-from effactor_interpreters.simulation.sandbox.guard import escape
+from effactor_interpreters.simulation.sandbox.escapes import escape
 
 Statement: TypeAlias = Callable[[], object]
 

@@ -23,71 +23,69 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor_interpreters.simulation.sandbox.patches import (
-    Patches,
-    ProxyMeta,
-    added,
-    current_world,
+from effactor_interpreters.simulation.internals.patches import Patches, ProxyMeta, added
+from effactor_interpreters.simulation.sandbox.threads.scheduler import (
+    SimulatedThreads,
+    current_threads,
 )
+from effactor_interpreters.simulation.world.actor_clocks import current_clocks
+from effactor_interpreters.simulation.world.randomness import current_randomness
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.world.actor_clocks import Clocks
+    from effactor_interpreters.simulation.world.randomness import Randomness
 
 _REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
 _REAL_DATE = dt.date
 _WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
 
 
-def _seconds(world: SimulatedWorld) -> float:
-    return world.clocks.monotonic_nanoseconds() / 1_000_000_000
+def _seconds(clocks: Clocks) -> float:
+    return clocks.monotonic_nanoseconds() / 1_000_000_000
 
 
-def _nanoseconds(world: SimulatedWorld) -> int:
-    return world.clocks.monotonic_nanoseconds()
+def _nanoseconds(clocks: Clocks) -> int:
+    return clocks.monotonic_nanoseconds()
 
 
 def install(patches: Patches) -> None:
     """Put all clocks on virtual time and draw from the seed, where a simulation runs."""
-    patches.put_inside(time, "time", partial(_of_machine, clock=_WALL))
-    patches.put_inside(time, "time_ns", partial(_of_machine_ns, clock=_WALL))
+    patches.put_inside(current_clocks, time, "time", partial(_of_machine, clock=_WALL))
+    patches.put_inside(current_clocks, time, "time_ns", partial(_of_machine_ns, clock=_WALL))
     for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
-        patches.put_inside(time, name, _seconds)
-        patches.put_inside(time, f"{name}_ns", _nanoseconds)
-    patches.put_inside(time, "clock_gettime", _of_machine)
-    patches.put_inside(time, "clock_gettime_ns", _of_machine_ns)
+        patches.put_inside(current_clocks, time, name, _seconds)
+        patches.put_inside(current_clocks, time, f"{name}_ns", _nanoseconds)
+    patches.put_inside(current_clocks, time, "clock_gettime", _of_machine)
+    patches.put_inside(current_clocks, time, "clock_gettime_ns", _of_machine_ns)
     for name in ("localtime", "gmtime", "ctime"):
-        patches.put_inside(time, name, partial(_broken_down, getattr(time, name)))
-    patches.put_inside(time, "asctime", partial(_asctime, time.asctime))
-    patches.put_inside(time, "strftime", partial(_strftime, time.strftime))
-    patches.put_inside(time, "sleep", _sleep)
+        patches.put_inside(current_clocks, time, name, partial(_broken_down, getattr(time, name)))
+    patches.put_inside(current_clocks, time, "asctime", partial(_asctime, time.asctime))
+    patches.put_inside(current_clocks, time, "strftime", partial(_strftime, time.strftime))
+    patches.put_inside(current_threads, time, "sleep", SimulatedThreads.sleep)
     for real, proxy in _PROXIES.items():
         patches.put_for_users(real, proxy)
     patches.put_for_users(dt, _module)
     _install_entropy(patches)
 
 
-def _of_machine(world: SimulatedWorld, clock: int) -> float:
-    return world.clocks.wall_seconds() if clock == _WALL else _seconds(world)
+def _of_machine(clocks: Clocks, clock: int) -> float:
+    return clocks.wall_seconds() if clock == _WALL else _seconds(clocks)
 
 
-def _of_machine_ns(world: SimulatedWorld, clock: int) -> int:
-    return world.clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(world)
+def _of_machine_ns(clocks: Clocks, clock: int) -> int:
+    return clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(clocks)
 
 
-def _sleep(world: SimulatedWorld, seconds: float) -> None:
-    world.threads.sleep(seconds)
-
-
-def _asctime(real: Any, _: SimulatedWorld, *moment: Any) -> Any:
+def _asctime(real: Any, _: Clocks, *moment: Any) -> Any:
     return real(*(moment or (time.localtime(),)))
 
 
-def _strftime(real: Any, _: SimulatedWorld, form: str, *moment: Any) -> Any:
+def _strftime(real: Any, _: Clocks, form: str, *moment: Any) -> Any:
     return real(form, *(moment or (time.localtime(),)))
 
 
-def _broken_down(real: Any, world: SimulatedWorld, seconds: float | None = None) -> Any:
-    return real(world.clocks.wall_seconds() if seconds is None else seconds)
+def _broken_down(real: Any, clocks: Clocks, seconds: float | None = None) -> Any:
+    return real(clocks.wall_seconds() if seconds is None else seconds)
 
 
 class VirtualDate(_REAL_DATE, metaclass=ProxyMeta):
@@ -111,10 +109,10 @@ class VirtualDatetime(_REAL, metaclass=ProxyMeta):
     @classmethod
     def now(cls, tz: dt.tzinfo | None = None) -> Any:
         """Return the virtual time of day, in a time zone or in the machine's own."""
-        world = current_world()
-        if world is None:
+        clocks = current_clocks.get()
+        if clocks is None:
             return super().now(tz)
-        moment = world.now()
+        moment = clocks.now()
         local = moment.astimezone().replace(tzinfo=None) if tz is None else moment.astimezone(tz)
         return cls._like(local)
 
@@ -128,10 +126,10 @@ class VirtualDatetime(_REAL, metaclass=ProxyMeta):
     @classmethod
     def utcnow(cls) -> Any:
         """Return the virtual time of day in UTC, without a time zone."""
-        world = current_world()
-        if world is None:
+        clocks = current_clocks.get()
+        if clocks is None:
             return super().utcnow()  # pyright: ignore[reportDeprecated]
-        return cls._like(world.now().replace(tzinfo=None))
+        return cls._like(clocks.now().replace(tzinfo=None))
 
     @classmethod
     def _like(cls, moment: dt.datetime) -> Any:
@@ -167,23 +165,29 @@ _LATEST: Final = vars(uuid).keys() & {"_last_timestamp", "_last_timestamp_v6", "
 
 
 def _install_entropy(patches: Patches) -> None:
-    patches.put_inside(os, "urandom", _bytes)
+    patches.put_inside(current_randomness, os, "urandom", _bytes)
     patches.put(random, "_urandom", os.urandom)
-    patches.put_inside(os, "getrandom", _bytes)
-    patches.put_inside(random.Random, "seed", partial(_seed, random.Random.seed))
+    patches.put_inside(current_randomness, os, "getrandom", _bytes)
+    patches.put_inside(
+        current_randomness, random.Random, "seed", partial(_seed, random.Random.seed)
+    )
     # The module's own is bound to its generator: it would not see the one above.
-    patches.put_inside(random, "seed", partial(_seed_module, random.seed))
-    patches.put_inside(uuid, "uuid1", _uuid1)
-    patches.put_inside(asyncio, "as_completed", partial(_as_completed, asyncio.as_completed))
-    patches.put_inside(asyncio, "all_tasks", partial(_all_tasks, asyncio.all_tasks))
+    patches.put_inside(current_randomness, random, "seed", partial(_seed_module, random.seed))
+    patches.put_inside(current_randomness, uuid, "uuid1", _uuid1)
+    patches.put_inside(
+        current_randomness, asyncio, "as_completed", partial(_as_completed, asyncio.as_completed)
+    )
+    patches.put_inside(
+        current_randomness, asyncio, "all_tasks", partial(_all_tasks, asyncio.all_tasks)
+    )
 
 
-def _all_tasks(real: Any, _: SimulatedWorld, loop: Any = None) -> set[Any]:
+def _all_tasks(real: Any, _: Randomness, loop: Any = None) -> set[Any]:
     """Insert tasks by their numbers: where hashes collide, asyncio's order depends on past runs."""
     return set(sorted(real(loop), key=hash))  # noqa: C414
 
 
-def _as_completed(real: Any, _: SimulatedWorld, fs: Any, *, timeout: float | None = None) -> Any:
+def _as_completed(real: Any, _: Randomness, fs: Any, *, timeout: float | None = None) -> Any:
     """Begin bare coroutines in their order: asyncio's is that of their addresses."""
     if not asyncio.iscoroutine(fs):
         fs = [asyncio.ensure_future(each) for each in dict.fromkeys(fs)]
@@ -223,25 +227,25 @@ def _first_number(seed: int) -> int:
     return number
 
 
-def _bytes(world: SimulatedWorld, size: int, *_flags: int) -> bytes:
-    return world.chance.generator("entropy").randbytes(size)
+def _bytes(chance: Randomness, size: int, *_flags: int) -> bytes:
+    return chance.generator("entropy").randbytes(size)
 
 
-def _seed(real: Any, world: SimulatedWorld, self: Any, a: Any = None, version: int = 2) -> None:
-    _seed_module(partial(real, self), world, a, version)
+def _seed(real: Any, chance: Randomness, self: Any, a: Any = None, version: int = 2) -> None:
+    _seed_module(partial(real, self), chance, a, version)
 
 
-def _seed_module(real: Any, world: SimulatedWorld, a: Any = None, version: int = 2) -> None:
-    real(world.chance.generator("entropy").getrandbits(_SEED_BITS) if a is None else a, version)
+def _seed_module(real: Any, chance: Randomness, a: Any = None, version: int = 2) -> None:
+    real(chance.generator("entropy").getrandbits(_SEED_BITS) if a is None else a, version)
 
 
-def _uuid1(
-    world: SimulatedWorld, node: int | None = None, clock_seq: int | None = None
-) -> uuid.UUID:
-    draw = world.chance.generator("entropy").getrandbits
+def _uuid1(chance: Randomness, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
+    draw = chance.generator("entropy").getrandbits
     # Time stands still within a step: chance alone tells its UUIDs apart.
     node = draw(48) | _MULTICAST if node is None else node
     clock_seq = draw(14) if clock_seq is None else clock_seq
-    ticks = world.clocks.wall_nanoseconds() // 100 + _GREGORIAN
+    clocks = current_clocks.get()
+    assert clocks is not None
+    ticks = clocks.wall_nanoseconds() // 100 + _GREGORIAN
     moment = ticks & 0xFFFFFFFF, (ticks >> 32) & 0xFFFF, (ticks >> 48) & 0x0FFF
     return uuid.UUID(fields=(*moment, (clock_seq >> 8) & 0x3F, clock_seq & 0xFF, node), version=1)

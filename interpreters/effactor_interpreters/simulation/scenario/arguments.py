@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import inspect
 from functools import partial, update_wrapper
-from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import check_type
 from effactor._quoting import quoted
-from effactor.actors._ref import ActorRef
 from effactor.programs._names import name_of
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.token import SEED_BITS
-from effactor_interpreters.simulation.sandbox.pauses import declare_test
+from effactor_interpreters.simulation.sandbox.loop import declare_test
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -96,38 +93,4 @@ def check_seed(where: str, seed: object) -> None:
     if isinstance(seed, bool) or not isinstance(seed, int) or not 0 <= seed <= 1 << SEED_BITS:
         raise ValueError(
             f"{where}: seed must be an integer from 0 to 2**{SEED_BITS}, got {quoted(seed)}"
-        )
-
-
-def paths(where: str, refs: Any, argument: str = "reads") -> tuple[str, ...]:
-    """Return the paths of refs."""
-    if isinstance(refs, ActorRef) or not hasattr(refs, "__iter__"):
-        refs = (refs,)
-    found: list[str] = []
-    for ref in refs:
-        check_type(where, argument, ref, ActorRef, "refs of actors, as in (account,)")
-        found.append(ref.path)
-    return tuple(found)
-
-
-def a_predicate(where: str, argument: str, predicate: object) -> None:
-    """Check the function of a property."""
-    if not callable(predicate) or _needs_arguments(predicate):
-        raise TypeError(
-            f"{where}: {argument} must be a function without arguments, got {quoted(predicate)}"
-        )
-
-
-def _needs_arguments(function: object) -> bool:
-    """Tell whether a plain function needs arguments; `signature` takes longer than some runs."""
-    if not isinstance(function, FunctionType):
-        return False
-    return function.__code__.co_argcount > len(function.__defaults__ or ())
-
-
-def a_name(where: str, name: object) -> None:
-    """Check the name of something that reports mention."""
-    if not isinstance(name, str) or not name:
-        raise TypeError(
-            f"{where}: name must be a string, such as 'the retry came first', got {quoted(name)}"
         )

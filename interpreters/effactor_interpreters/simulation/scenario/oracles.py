@@ -10,17 +10,17 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
+from types import FunctionType
 from typing import Any, Final, NamedTuple
 
-from effactor._arguments import Duration, seconds
+from effactor._arguments import Duration, check_type, seconds
 from effactor._quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.state.dead_letters import DeadLetter
 from effactor_interpreters.simulation.footprints.recorder import Footprints
-from effactor_interpreters.simulation.scenario.arguments import a_name, a_predicate, paths
-from effactor_interpreters.simulation.world.world import SimulatedWorld
+from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _SHOWN: Final = 8
 
@@ -85,7 +85,7 @@ class Oracles:
             Violation: If the condition is already false.
             ValueError: Now or later, if the function reads an actor that is not in *reads*.
         """
-        a_predicate("sim.always", "predicate", predicate)
+        _a_predicate("sim.always", "predicate", predicate)
         label = name or name_of(predicate)
         self._watch("sim.always", label, reads, partial(self._demand, "always", label, predicate))
 
@@ -105,13 +105,17 @@ class Oracles:
             reads: See `always`.
             name: The name of the condition in reports.
         """
-        a_predicate("sim.eventually", "predicate", predicate)
+        _a_predicate("sim.eventually", "predicate", predicate)
         limit = seconds("sim.eventually", "within", within)
-        label, begun, held = name or name_of(predicate), self._world.nanoseconds, False
+        label, begun, held = (
+            name or name_of(predicate),
+            self._world.virtual_clock.nanoseconds,
+            False,
+        )
 
         def at_the_end() -> None:
             if not held:
-                raise Violation("eventually", label, self._world.steps, within=limit)
+                raise Violation("eventually", label, self._world.counters.steps, within=limit)
 
         def check() -> None:
             nonlocal held
@@ -131,7 +135,7 @@ class Oracles:
             predicate: The condition, a function without arguments.
             name: The name of the condition in reports.
         """
-        a_predicate("sim.goal", "predicate", predicate)
+        _a_predicate("sim.goal", "predicate", predicate)
         self._finally.append(partial(self._demand, "goal", name or name_of(predicate), predicate))
 
     def no_dead_letters(self) -> None:
@@ -139,7 +143,9 @@ class Oracles:
 
         def left() -> list[str]:
             # Not by this deque's own method, which records the read: all has settled.
-            found = (deque[DeadLetter].__iter__(s.dead_letters) for s in self._world.systems)
+            found = (
+                deque[DeadLetter].__iter__(s.dead_letters) for s in self._world.participants.systems
+            )
             envelopes = [each for of_system in found for each in of_system]
             return [f"{quoted(each.message)} to {each.target}" for each in envelopes]
 
@@ -152,11 +158,11 @@ class Oracles:
             besides: Refs of actors that may still run. Actors that the scenario itself has spawned
                 may always run, and so may the children of all these.
         """
-        allowed = paths("sim.no_leaks", besides, "besides")
+        allowed = _paths("sim.no_leaks", besides, "besides")
 
         def left() -> list[str]:
             kept = tuple(f"{path}/" for path in (*self._spawned, *allowed))
-            cells = [cell for s in self._world.systems for cell in s.cells.values()]
+            cells = [cell for s in self._world.participants.systems for cell in s.cells.values()]
             return [cell.full_path for cell in cells if not f"{cell.ref.path}/".startswith(kept)]
 
         self._none_left("no_leaks", "no leaked actors", left)
@@ -202,35 +208,37 @@ class Oracles:
             condition: The case has happened if this value is true.
             name: The name of the case in reports.
         """
-        a_name("sim.sometimes", name)
+        _a_name("sim.sometimes", name)
         self.hits[name] = self.hits.get(name, 0) + bool(condition)
 
     # ------------------------------------------------------------ judging
 
     def _demand(self, kind: str, name: str, holds: Callable[[], Any]) -> None:
         if not holds():
-            raise Violation(kind, name, self._world.steps)
+            raise Violation(kind, name, self._world.counters.steps)
 
     def _none_left(self, kind: str, name: str, left: Callable[[], list[str]]) -> None:
         def check() -> None:
             if found := left():
-                raise Violation(kind, name, self._world.steps, ", ".join(found[:_SHOWN]))
+                raise Violation(kind, name, self._world.counters.steps, ", ".join(found[:_SHOWN]))
 
         self._finally.append(check)
 
     def _is_over(self, within: float | None, begun: int) -> bool:
-        return within is not None and self._world.nanoseconds - begun > round(within * SECOND)
+        return within is not None and self._world.virtual_clock.nanoseconds - begun > round(
+            within * SECOND
+        )
 
     def _watch(self, where: str, name: str, reads: Any, check: Callable[[], None]) -> None:
-        self._watched.append(Property(name, paths(where, reads), check))
+        self._watched.append(Property(name, _paths(where, reads), check))
         self._look_at(self._watched[-1], None)
 
     def _look(self) -> None:
         """Check the properties of each step, and whether a handler has failed by a deadlock."""
         for found in self._watched:
             self._look_at(found, self._world.footprints)
-        if self._world.broken is not None:
-            raise self._world.broken
+        if self._world.record.broken is not None:
+            raise self._world.record.broken
 
     def _look_at(self, found: Property, footprints: Footprints | None) -> None:
         self._judged = found
@@ -257,3 +265,37 @@ class Oracles:
             if footprints is not None:
                 footprints.end_judging()
         return True
+
+
+def _paths(where: str, refs: Any, argument: str = "reads") -> tuple[str, ...]:
+    """Return the paths of refs."""
+    if isinstance(refs, ActorRef) or not hasattr(refs, "__iter__"):
+        refs = (refs,)
+    found: list[str] = []
+    for ref in refs:
+        check_type(where, argument, ref, ActorRef, "refs of actors, as in (account,)")
+        found.append(ref.path)
+    return tuple(found)
+
+
+def _a_predicate(where: str, argument: str, predicate: object) -> None:
+    """Check the function of a property."""
+    if not callable(predicate) or _needs_arguments(predicate):
+        raise TypeError(
+            f"{where}: {argument} must be a function without arguments, got {quoted(predicate)}"
+        )
+
+
+def _needs_arguments(function: object) -> bool:
+    """Tell whether a plain function needs arguments; `signature` takes longer than some runs."""
+    if not isinstance(function, FunctionType):
+        return False
+    return function.__code__.co_argcount > len(function.__defaults__ or ())
+
+
+def _a_name(where: str, name: object) -> None:
+    """Check the name of something that reports mention."""
+    if not isinstance(name, str) or not name:
+        raise TypeError(
+            f"{where}: name must be a string, such as 'the retry came first', got {quoted(name)}"
+        )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor import programs as ops
@@ -16,14 +17,17 @@ from effactor_interpreters.runtime.state.handler_outcomes import STASHED
 from effactor_interpreters.runtime.system.child_stream import StartChild
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.choices.token import fingerprint
+from effactor_interpreters.simulation.events.events import MessageArrival, short
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Container, Iterable
 
     from effactor.traces._record import Kind
     from effactor_interpreters.simulation.choices.script import Retracing
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+    from effactor_interpreters.simulation.stepping.next_events import ToldDeviation
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
+    from effactor_interpreters.simulation.world.record import RecordEntry
 
 
 TimerName: TypeAlias = tuple[str, str, int]
@@ -51,11 +55,11 @@ class RecordedChoices:
         self._world = world
         self.repeats: bool = False
         self.misaligned: int = 0
-        options, injector = world.options, world.injector
+        options = world.options
         self.choices: tuple[int, ...] = tuple(world.tape.choices)
         self.widths: list[int] = world.tape.widths
         self.moments: int = options.moments
-        self.drew: bool = world.chance.was_drawn or (injector is not None and injector.drew)
+        self.drew: bool = world.chance.was_drawn or world.fault_history.drew
         self.left_out: tuple[str, ...] = tuple(options.left_out)
         self.has_delayed: bool = options.delayed > 0
         self.has_reordered: bool = options.has_reordered
@@ -68,12 +72,11 @@ class RecordedChoices:
     @property
     def script(self) -> Script:
         """Return what the run did against the default, deviations and faults."""
-        injector = self._world.injector
         deviations = tuple(
             Deviation(d.position, d.option, identity(d.event), identity(d.default), d.at)
             for d in self._world.options.deviations
         )
-        return Script(deviations, () if injector is None else tuple(injector.taken))
+        return Script(deviations, tuple(self._world.fault_history.taken))
 
     @property
     def repeatable_records(self) -> int | None:
@@ -97,7 +100,7 @@ class RecordedChoices:
     @property
     def fault_steps(self) -> tuple[int, ...]:
         """The numbers of the records of the faults that were not planned."""
-        return tuple(fault.step for fault in self._world.record.faults)
+        return tuple(fault.step for fault in self._world.fault_history.unplanned)
 
     @property
     def program(self) -> int:
@@ -110,7 +113,7 @@ class RecordedChoices:
             marks += [number for number, entry in noted if entry.kind in {"crash", "fault"}][-1:]
         decided = world.record.entries[: max(marks) - 1] if marks else []
         counted = {f.target for f in faults if f.place in {"before effect", "after effect"}}
-        return fingerprint(decided, counted)
+        return _fingerprint(decided, counted)
 
     def repeated(self, chooser: Retracing) -> None:
         """Mark the run as one that repeats a script, and count what it could not repeat."""
@@ -119,6 +122,68 @@ class RecordedChoices:
         self.misaligned = len(chooser.left) + chooser.forced
         if injector is not None:
             self.misaligned += len(injector.end())
+
+
+_EVENTS: Final[frozenset[Kind]] = frozenset(
+    (
+        *("begin", "start", "started", "tell", "ask", "reply", "failure"),
+        *("timer", "stop", "unstashed", "wake", "io"),
+    )
+)
+
+
+def _fingerprint(entries: Iterable[RecordEntry], counted: Container[str] = ()) -> int:
+    """Hash what programs and actors did: who sent what kind of event to whom, in order.
+
+    It does not depend on source text, messages and replies, nor on effects that lead to no event,
+    such as a log entry: no schedule depends on them.
+
+    Args:
+        counted: Paths of the actors of which those effects count too, because faults are found by
+            their number.
+
+    Returns:
+        16 bits, equal on all platforms; 0 for nothing.
+    """
+    done = 0
+    for entry in entries:
+        if entry.kind in _EVENTS or entry.source in counted:
+            done = zlib.crc32(f"{entry.kind} {entry.source} {entry.target}\n".encode(), done)
+    return done & 0xFFFF
+
+
+LATE_ENDING: Final = " s late"
+"""How the words for a deviation end if it has made an event late."""
+
+_LONG_HELD: Final = 8
+"""From so many steps on, a report says for how long an event was held back."""
+
+
+def deviation_in_words(deviation: ToldDeviation) -> str:
+    """Say how one choice differed from the default order.
+
+    Returns:
+        Text such as `inventory received Look('tea') from checkout#2 before
+        Take('tea') from checkout#1`.
+    """
+    event = deviation.event
+    order = _order_in_words(event, deviation.overtaken)
+    if deviation.late:
+        return f"{order}, which was {deviation.late:g}{LATE_ENDING}"
+    if deviation.held_for >= _LONG_HELD and not event.is_another_way:
+        return f"{order}, which was held back for {deviation.held_for} steps"
+    return order
+
+
+def _order_in_words(event: SimulatedEvent, default: SimulatedEvent) -> str:
+    if event.describe() == default.describe():
+        return f"{event.describe()} (the second of two) before {default.describe()} (the first)"
+    if event.is_another_way:
+        return event.describe()  # it says in what it differs
+    same = event.target == default.target
+    if same and isinstance(event, MessageArrival) and isinstance(default, MessageArrival):
+        return f"{event.describe()} before {default.what} from {short(default.source)}"
+    return f"{event.describe()} before {default.describe()}"
 
 
 # Kind, target and subject, from the operation and its result. Asks, tells and stops
@@ -161,7 +226,7 @@ def _recorded(cls: type[Any], kind: Kind, shape: Callable[[Any, Any, str], tuple
     def perform_and_note(operation: Any, fiber: Any) -> Any:
         own = fiber.owner.ref.path
         answer = perform(operation, fiber)
-        fiber.owner.system.world.note(kind, own, *shape(operation, answer, own))
+        fiber.owner.system.world.record.note(kind, own, *shape(operation, answer, own))
         return answer
 
     def note_and_perform(operation: Any, fiber: Any) -> Any:
@@ -170,7 +235,7 @@ def _recorded(cls: type[Any], kind: Kind, shape: Callable[[Any, Any, str], tuple
         if kind in _ABOUT_LIVES and world.footprints is not None:
             # An actor's end frees its name. A ref knows its actor: no look-up notes this read.
             world.footprints.read(("name", operation.ref.path))
-        world.note(kind, own, *shape(operation, None, own))
+        world.record.note(kind, own, *shape(operation, None, own))
         return perform(operation, fiber)
 
     return note_and_perform if kind in _NOTED_FIRST else perform_and_note
@@ -179,7 +244,7 @@ def _recorded(cls: type[Any], kind: Kind, shape: Callable[[Any, Any, str], tuple
 def _coordinate(operation: Any, fiber: Any) -> Any:
     world = fiber.owner.system.world
     own = fiber.owner.ref.path
-    world.note("coordinate", own, own, operation)
+    world.record.note("coordinate", own, own, operation)
     answer = OPERATIONS[type(operation)](operation, fiber)
     if world.footprints is not None:
         touched = ("coordination", _coordinated(operation))
@@ -196,7 +261,7 @@ def _spawned(
     answer = OPERATIONS[type(operation)](operation, fiber)
     # The new actor is the latest of the system, also while it is still starting.
     path = next(reversed(system.cells))
-    system.world.note("spawn", fiber.owner.ref.path, path, operation.actor)
+    system.world.record.note("spawn", fiber.owner.ref.path, path, operation.actor)
     return answer
 
 
@@ -205,7 +270,7 @@ def _stashed(operation: Stash, fiber: Any) -> None:
     OPERATIONS[Stash](operation, fiber)
     if message is not STASHED:
         path = fiber.owner.ref.path
-        fiber.owner.system.world.note("stash", path, path, message)
+        fiber.owner.system.world.record.note("stash", path, path, message)
 
 
 class _CrashedWait:

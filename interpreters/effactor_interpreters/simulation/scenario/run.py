@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from contextvars import copy_context
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeAlias, overload
 
 from typing_extensions import override
@@ -38,11 +38,10 @@ from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.faults.events import Swarm
-from effactor_interpreters.simulation.faults.injection import FaultInjector
-from effactor_interpreters.simulation.footprints.footprint import track
-from effactor_interpreters.simulation.reports.explain import in_words, place
-from effactor_interpreters.simulation.sandbox.guard import Inside, guarded
-from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.sandbox.guard import guarded
+from effactor_interpreters.simulation.sandbox.tracked_objects import track
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -50,10 +49,10 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_seed,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.recording import RecordedChoices
+from effactor_interpreters.simulation.scenario.recording import RecordedChoices, deviation_in_words
 from effactor_interpreters.simulation.scenario.simulation import Simulation
-from effactor_interpreters.simulation.world.outside import buggify_in
-from effactor_interpreters.simulation.world.world import SimulatedWorld
+from effactor_interpreters.simulation.stepping.simulated_world import Inside, SimulatedWorld
+from effactor_interpreters.simulation.world.findings import EARLY_TIMEOUT
 
 Scenario: TypeAlias = Callable[[Simulation], Any] | Callable[[], Any]
 """A function to simulate; its argument is called `sim`, if it has one."""
@@ -82,7 +81,7 @@ class Run(Generic[A]):
     ) -> None:
         self.value = value
         self.error = error
-        self.steps: int = world.steps
+        self.steps: int = world.counters.steps
         self.hits: dict[str, int] = {}
         self._scenario = scenario
         self._world = world
@@ -113,9 +112,8 @@ class Run(Generic[A]):
         with 0 never happened; perhaps the path of its actor is wrong.
         """
         injector = self._world.injector
-        return (
-            {} if injector is None else {**dict.fromkeys(injector.planned, 0), **injector.injected}
-        )
+        planned = () if injector is None else injector.planned
+        return dict.fromkeys(planned, 0) | self._world.record.injected
 
     @property
     def allowed(self) -> dict[str, int]:
@@ -125,7 +123,7 @@ class Run(Generic[A]):
     @property
     def faults(self) -> tuple[str, ...]:
         """The faults that were not planned, in words."""
-        return tuple(fault.event.describe() for fault in self._world.record.faults)
+        return tuple(fault.event.describe() for fault in self._world.fault_history.unplanned)
 
     @cached_property
     def trace(self) -> Trace:
@@ -161,7 +159,7 @@ class Run(Generic[A]):
     @property
     def clients(self) -> dict[str, str]:
         """Readable names of tasks and programs, by path."""
-        return dict(self._world.clients.names)
+        return dict(self._world.participants.clients.names)
 
     @property
     def refused(self) -> tuple[str, ...]:
@@ -187,8 +185,8 @@ class Run(Generic[A]):
     @property
     def deviations(self) -> tuple[str, ...]:
         """The choices that were not the default, and the faults, in words."""
-        said = [(each.step, in_words(each)) for each in self._world.options.told()]
-        said += [(step, fault.describe()) for step, fault in self._world.record.faults]
+        said = [(each.step, deviation_in_words(each)) for each in self._world.options.told()]
+        said += [(step, fault.describe()) for step, fault in self._world.fault_history.unplanned]
         return tuple(text for _, text in sorted(said, key=lambda each: each[0]))
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
@@ -203,6 +201,11 @@ class Run(Generic[A]):
         never = [kind for kind, count in self.injected.items() if not count]
         missed = f" never_happened={never!r}" if never else ""
         return f"<Run {how}{missed} steps={self.steps} token={quoted(self.token)}>"
+
+
+def has_passed(run: Run[Any]) -> bool:
+    """Tell whether a run has come to its end without an error, and not only been excused."""
+    return run.ok and EARLY_TIMEOUT not in run.allowed
 
 
 class Setup(NamedTuple):
@@ -235,7 +238,7 @@ class Setup(NamedTuple):
         world.options.horizon = horizon
         repeated = () if script is None else script.faults
         if not self.conditions.is_calm or repeated:
-            world.injector = FaultInjector(world, repeated, mode)
+            world.inject_faults(repeated, mode)
         # In a copy, so that what a run does to context variables ends with it.
         run = copy_context().run(run_in, world, self.scenario, self.max_steps)
         if world.connections.trouble is not None:
@@ -251,14 +254,14 @@ class Setup(NamedTuple):
 
 def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
     """Run a scenario in a world, and end that."""
-    decides.set(partial(buggify_in, world))
+    decides.set(world.outside.buggify)
     value: Any = None
     error: BaseException | None = None
     patches = Patches()
     with Inside(world):
         simulation = Simulation(world, max_steps)
         if world.footprints is not None:
-            track(world, patches)
+            track(world.loop(), patches)
         try:
             try:
                 server_setup.listen(world)

@@ -30,8 +30,9 @@ if TYPE_CHECKING:
         ServerAddress,
         ServerUrl,
     )
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
     from effactor_interpreters.simulation.servers.links import RealServer, ServerLink
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _watchers: Final[dict[ServerUrl, PostgresWatcher | RedisWatcher]] = {}
 """Those of the databases that this process has claimed."""
@@ -105,17 +106,16 @@ def listen(world: SimulatedWorld) -> None:
     servers: dict[ServerAddress, RealServer[ServerLink]] = {}
     for url in world.conditions.servers.urls:
         if url.endpoint not in servers:
-            servers[url.endpoint] = _server_for(world, url)
-            world.connections.servers.append(servers[url.endpoint])
+            servers[url.endpoint] = _server_for(world.connections, url)
         for address in _resolved(url.address):
             world.loop().open_network().outside[address] = servers[url.endpoint].connect
 
 
-def _server_for(world: SimulatedWorld, url: ServerUrl) -> RealServer[ServerLink]:
+def _server_for(connections: OpenConnections, url: ServerUrl) -> RealServer[ServerLink]:
     watcher = next(_watchers[each] for each in _watchers if _is_same_database(url, each))
     if isinstance(watcher, PostgresWatcher):
-        return PostgresServer(world, url, watcher)
-    return RedisServer(world, url, watcher)
+        return PostgresServer(connections, url, watcher)
+    return RedisServer(connections, url, watcher)
 
 
 def _resolved(address: ServerAddress) -> list[ServerAddress]:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
+from effactor_interpreters.simulation.internals.current import Current
 from effactor_interpreters.simulation.servers.sql_text import use_of_chance, use_of_clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.servers.links import RealServer, ServerLink
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+    from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 _WITHOUT_RESET: Final = (
     "what earlier runs have left in the database; pass reset=, a function that empties it before "
@@ -37,32 +39,47 @@ class OpenConnections:
     """The connections of one run.
 
     Attributes:
-        servers: The real servers.
+        participants: Who sends a request.
+        record: Gets what becomes of it.
+        scheduler: Makes its events and timers.
         has_lasting_data: Whether the run has used a database that outlives it.
         before_step: What to call before each step.
         before_end: What to call before the tasks that are left are ended.
+        after_end: What to call after that, to close the real connections.
+        before_script: What to call with the source of a script of Redis, before it is called.
         trouble: Why a server could not be used, which ends the search; None if all went well.
         repeatable_records: How many records the trace had when a server first chose between
             waiting statements. After these, correct code may do something else in a second run.
             None if no server has chosen.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
-        self.servers: list[RealServer[ServerLink]] = []
+    def __init__(
+        self,
+        participants: Participants,
+        record: RunRecord,
+        scheduler: EventScheduler,
+        *,
+        has_reset: bool,
+    ) -> None:
+        self.participants = participants
+        self.record = record
+        self.scheduler = scheduler
         self.has_lasting_data: bool = False
         self.before_step: list[Callable[[], None]] = []
         self.before_end: list[Callable[[], None]] = []
+        self.after_end: list[Callable[[], None]] = []
+        self.before_script: list[Callable[[bytes], None]] = []
         self.trouble: ConnectionError | None = None
         self.repeatable_records: int | None = None
-        self._world = world
+        self._has_reset = has_reset
         self._states: dict[object, DriverState] = {}
         self._uncontrolled: dict[str, None] = {}
         self._remarks: list[str] = []
 
-    def state(self, kind: Callable[[SimulatedWorld], D]) -> D:
+    def state(self, kind: Callable[[OpenConnections], D]) -> D:
         """Return this run's instance of a class, which is made on first use."""
         if kind not in self._states:
-            self._states[kind] = kind(self._world)
+            self._states[kind] = kind(self)
         return cast("D", self._states[kind])  # it was made by `kind`
 
     def check_sql(self, database: str, sql: str, place: str) -> None:
@@ -75,13 +92,13 @@ class OpenConnections:
     def leave_out(self, words: str) -> None:
         """Note that a database has decided something by itself, for the verdict or the report."""
         self._uncontrolled[words] = None
-        self._world.options.left_out[words] = None
+        self.record.left_out[words] = None
 
     def note_server_choice(self, others: str) -> None:
         """Note that a server has chosen among waiting statements; *others* names the rest."""
         self.leave_out(others)
         if self.repeatable_records is None:
-            self.repeatable_records = len(self._world.record.entries)
+            self.repeatable_records = len(self.record.entries)
 
     def lose(self, url: ServerUrl, error: OSError) -> ConnectionError:
         """Note that a server has failed, and return the error that ends the search."""
@@ -90,6 +107,10 @@ class OpenConnections:
                 f"the simulation cannot continue with {url.name}: {error}"
             )
         return self.trouble
+
+    def add_remarks(self, remarks: list[str]) -> None:
+        """Keep what a server has to say about a run that has failed."""
+        self._remarks += remarks
 
     def remarks(self) -> list[str]:
         """Say what the report of a failure should add about the databases."""
@@ -100,7 +121,7 @@ class OpenConnections:
 
     def why_runs_differ(self, usual: str) -> str:
         """Name the likely cause if two runs of one schedule differ; it is *usual* without data."""
-        if self.has_lasting_data and self._world.conditions.servers.reset is None:
+        if self.has_lasting_data and not self._has_reset:
             return _WITHOUT_RESET
         if self._uncontrolled:
             return f"what the database decides by itself: {', '.join(self._uncontrolled)}"
@@ -112,6 +133,8 @@ class OpenConnections:
         self.before_end.clear()
         for state in reversed(self._states.values()):
             state.end()
-        for server in self.servers:
-            self._remarks += server.remarks()
-            server.end()
+        for close in self.after_end:
+            close()
+
+
+current_connections: Final = Current[OpenConnections]()

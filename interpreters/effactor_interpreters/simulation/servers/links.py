@@ -36,9 +36,8 @@ from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
 
 from typing_extensions import override
 
-from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.sandbox.patches import moved_to
+from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
 from effactor_interpreters.simulation.servers.requests import (
     DatabaseRequest,
@@ -50,7 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 REPLY_TIMEOUT: Final = 30.0
 """Seconds of real time for which a step waits for a server."""
@@ -128,7 +127,7 @@ class ServerLink(ABC):
     def __init__(
         self, server: RealServer[ServerLink], client: MemorySocket, address: object
     ) -> None:
-        self.sender: str = server.world.sender()
+        self.sender: str = server.connections.participants.sender()
         self.request: DatabaseRequest | None = None
         self.from_client: bytearray = bytearray()
         self.from_server: bytearray = bytearray()
@@ -181,14 +180,14 @@ class ServerLink(ABC):
 
     def receive(self, data: bytes, *, has_ended: bool) -> None:
         """Learn that the client has written something, or has closed the connection."""
-        world = self._server.world
-        if world.has_ended:
+        connections = self._server.connections
+        if connections.record.has_ended:
             return
         # A driver's callback, as in a login, continues the work of whoever used the link last.
-        if data and (
-            current_tasks.get(world.loop()) is not None or world.threads.running is not None
-        ):
-            self.sender = world.sender()
+        participants = connections.participants
+        is_callback = participants.current_task() is None and participants.thread_caller is None
+        if data and not is_callback:
+            self.sender = connections.participants.sender()
         self.from_client += data
         self._has_client_left |= has_ended
         self.offer()
@@ -210,7 +209,9 @@ class ServerLink(ABC):
         if outgoing is not None:
             self._is_offered = True
             request = DatabaseRequest.of(self.sender, outgoing.text, outgoing.role)
-            request.expect(self._server.world, self.path, partial(self._happen, request, outgoing))
+            request.expect(
+                self._server.connections, self.path, partial(self._happen, request, outgoing)
+            )
 
     def _happen(self, request: DatabaseRequest, outgoing: OutgoingRequest) -> None:
         self._is_offered = False
@@ -227,7 +228,9 @@ class ServerLink(ABC):
 
     def note(self, kind: str, text: str) -> None:
         """Record what became of its request."""
-        self._server.world.note("io", self.sender, self.path, RequestOutcome(kind, text))
+        self._server.connections.record.note(
+            "io", self.sender, self.path, RequestOutcome(kind, text)
+        )
 
     def deliver(self) -> None:
         """Give the client what the server has sent, if that is complete."""
@@ -327,11 +330,12 @@ class RealServer(ABC, Generic[L_co]):
         selector: Watches their real sockets; its data are the functions that serve them.
     """
 
-    def __init__(self, world: SimulatedWorld, url: ServerUrl) -> None:
-        self.world: SimulatedWorld = world
+    def __init__(self, connections: OpenConnections, url: ServerUrl) -> None:
+        self.connections: OpenConnections = connections
         self.url: ServerUrl = url
         self.path: str = f"/{url.kind.lower()}"
         self.links: list[L_co] = []
+        connections.after_end.append(self.end)
         with moved_to(None):
             self.selector: selectors.BaseSelector = selectors.DefaultSelector()
 
@@ -357,7 +361,7 @@ class RealServer(ABC, Generic[L_co]):
 
     def connect(self, client: MemorySocket, address: object) -> L_co:
         """Take a client that connects."""
-        self.world.connections.has_lasting_data = True
+        self.connections.has_lasting_data = True
         self.links.append(self.new_link(client, address))
         return self.links[-1]
 
@@ -367,7 +371,7 @@ class RealServer(ABC, Generic[L_co]):
 
     def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
         """Let the server do something, and give the clients all that follows from it."""
-        self.world.used()
+        self.connections.record.used()
         try:
             with moved_to(None):
                 send()
@@ -377,7 +381,7 @@ class RealServer(ABC, Generic[L_co]):
                         link.ask_for_pushes()
                 self._settle()
         except OSError as error:
-            raise self.world.connections.lose(self.url, error) from error
+            raise self.connections.lose(self.url, error) from error
         self._record_waits(acting)
         for link in self.links:
             link.deliver()
@@ -436,12 +440,13 @@ class RealServer(ABC, Generic[L_co]):
 
     def end(self) -> None:
         """Close all links, and wait until the server has: the next run must find no lock."""
+        self.connections.add_remarks(self.remarks())
         with moved_to(None), self.selector:
             try:
-                if self.world.connections.trouble is None:
+                if self.connections.trouble is None:
                     self._close_links()
             except OSError as error:
-                self.world.connections.lose(self.url, error)
+                self.connections.lose(self.url, error)
             finally:
                 for link in self.links:
                     link.drop()

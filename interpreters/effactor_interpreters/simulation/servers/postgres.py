@@ -33,7 +33,8 @@ from typing_extensions import override
 from effactor._arguments import imported
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.sandbox.guard import escape, outside_simulation
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.guard import outside_simulation
 from effactor_interpreters.simulation.servers import postgres_messages as wire
 from effactor_interpreters.simulation.servers.links import (
     REPLY_TIMEOUT,
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 T = TypeVar("T")
 
@@ -345,7 +346,7 @@ class PostgresLink(ServerLink):
             self._due.popleft()
         self._is_skipping = not self._due
         if wire.error_field(body, b"C") == _DEADLOCK:
-            self._postgres.world.connections.note_server_choice("other victims of a deadlock")
+            self._postgres.connections.note_server_choice("other victims of a deadlock")
 
 
 def _joined(statements: Sequence[str]) -> str:
@@ -361,8 +362,10 @@ class PostgresServer(RealServer[PostgresLink]):
         has_logins: Whether a client has begun to log in without it.
     """
 
-    def __init__(self, world: SimulatedWorld, url: ServerUrl, watcher: PostgresWatcher) -> None:
-        super().__init__(world, url)
+    def __init__(
+        self, connections: OpenConnections, url: ServerUrl, watcher: PostgresWatcher
+    ) -> None:
+        super().__init__(connections, url)
         self.has_refused_tls: bool = False
         self.has_logins: bool = False
         self._watcher = watcher
@@ -370,12 +373,14 @@ class PostgresServer(RealServer[PostgresLink]):
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> PostgresLink:
-        self.world.options.left_out["two statements that Postgres executes at the same time"] = None
+        self.connections.record.left_out[
+            "two statements that Postgres executes at the same time"
+        ] = None
         return PostgresLink(self, client, address)
 
     def check_sql(self, sql: str, place: str) -> None:
         """Note what in some SQL depends on the server's clock or random numbers."""
-        self.world.connections.check_sql("Postgres", sql, place)
+        self.connections.check_sql("Postgres", sql, place)
 
     def check_statement(self, sql: str) -> None:
         """The same for a statement, and for the defaults of a table to which it adds rows."""
@@ -418,9 +423,7 @@ class PostgresServer(RealServer[PostgresLink]):
     @override
     def resumed_among_several(self) -> None:
         # Its queue is not fair: after an UPDATE, all who wait race for the new version of the row.
-        self.world.connections.note_server_choice(
-            "other orders of statements that one commit wakes"
-        )
+        self.connections.note_server_choice("other orders of statements that one commit wakes")
 
     @override
     def interrupt(self) -> None:

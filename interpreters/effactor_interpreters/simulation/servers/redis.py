@@ -28,8 +28,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from typing_extensions import override
 
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
-from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import moved_to
+from effactor_interpreters.simulation.internals.current import moved_to
+from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.servers.links import (
     TLS_HANDSHAKE,
     OutgoingRequest,
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _SEARCH_NAME: Final = b"effactor-search"
 """The name of the connection by which a search says that it uses a database."""
@@ -226,7 +226,9 @@ class RedisLink(ServerLink):
     def began_to_wait(self) -> None:
         if self._timeout > 0:
             what = f"timeout of a Redis command ({self._timeout:g} s)"
-            self._timer = self._redis.world.call_later(self._timeout, self._time_out, what)
+            self._timer = self._redis.connections.scheduler.call_later(
+                self._timeout, self._time_out, what
+            )
 
     @override
     def stopped_waiting(self) -> None:
@@ -269,10 +271,11 @@ class RedisLink(ServerLink):
 class RedisServer(RealServer[RedisLink]):
     """Redis during one run."""
 
-    def __init__(self, world: SimulatedWorld, url: ServerUrl, watcher: RedisWatcher) -> None:
-        super().__init__(world, url)
+    def __init__(self, connections: OpenConnections, url: ServerUrl, watcher: RedisWatcher) -> None:
+        super().__init__(connections, url)
         self.watcher: RedisWatcher = watcher
         self._scripts: set[bytes] = set()
+        connections.before_script.append(self.load_script)
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> RedisLink:
@@ -285,11 +288,11 @@ class RedisServer(RealServer[RedisLink]):
         if command.uses_clock():
             self._uses_clock(command.name)
         elif command.uses_chance():
-            self.world.connections.leave_out(f"other random numbers of Redis ({command.name})")
+            self.connections.leave_out(f"other random numbers of Redis ({command.name})")
 
     def _uses_clock(self, place: str) -> None:
         words = f"other times of Redis's clock, by which keys expire ({place})"
-        self.world.connections.leave_out(words)
+        self.connections.leave_out(words)
 
     def load_script(self, source: bytes) -> None:
         """Let the server know a script. Otherwise, only the first run would have to load it."""

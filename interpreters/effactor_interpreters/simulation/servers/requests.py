@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.events.events import Arrival
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 DATABASES: Final = frozenset(("/postgres", "/redis", "/sqlite"))
 """The paths of databases in a trace."""
@@ -62,12 +62,14 @@ class DatabaseRequest:
         """Make one from its text."""
         return cls(_VALUES.sub("", text), text, sender, role)
 
-    def expect(self, world: SimulatedWorld, path: str, action: Callable[[], object]) -> Arrival:
+    def expect(
+        self, connections: OpenConnections, path: str, action: Callable[[], object]
+    ) -> Arrival:
         """Let it happen in a later step, at the database of that path."""
         # By default, statements wait for all other requests. So a task that has to connect first
         # does not fall behind, and the default order already interleaves the transactions.
         is_prompt = self.role is not RequestRole.STATEMENT
-        return world.expect(self.sender, path, {self: action}, prompt=is_prompt)
+        return connections.scheduler.expect(self.sender, path, {self: action}, prompt=is_prompt)
 
     @override
     def __str__(self) -> str:

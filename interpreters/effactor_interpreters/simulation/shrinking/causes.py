@@ -32,7 +32,8 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.footprints.footprint import Object, process
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.reports.explain import first
-from effactor_interpreters.simulation.world.findings import has_passed
+from effactor_interpreters.simulation.scenario.run import has_passed
+from effactor_interpreters.simulation.world.record import current_record
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -59,7 +60,9 @@ class _FootprintsWithRecords(Footprints):
 
     @override
     def begin(self, event: SimulatedEvent, options: Sequence[SimulatedEvent]) -> None:
-        start = len(self.world.record.entries)
+        record = current_record.latest()
+        assert record is not None
+        start = len(record.entries)
         self.looked_at.clear()
         super().begin(event, options)
         self.starts[len(self.steps) - 1] = start

@@ -1,7 +1,9 @@
-"""The simulated world: what gives the runtime virtual time, random numbers and message delivery.
+"""The state of a run that all its parts use, and the making of events.
 
-Belongs here: steps, the making of events, the record of a run, the run queue, the clocks of single
-actors, when a run has settled, who waits for whom in a deadlock.
-Does not belong here: the events that may happen (they are in `events`); which of them does (that is
-in `strategies`); the clocks and randomness of the standard library (they are in `sandbox`).
+Belongs here: virtual time (`clock`) and the clocks of single actors, the numbers of steps and
+events (`counters`), who acts (`participants`), what has happened (`record`), random numbers, and
+the events that messages (`delivery`) and timers or wake-ups (`scheduling`) become.
+Does not belong here: the kinds of events (they are in `events`); the step in which one happens, and
+`SimulatedWorld`, which puts all parts together (they are in `stepping`); the clocks and randomness
+of the standard library (they are in `sandbox`).
 """

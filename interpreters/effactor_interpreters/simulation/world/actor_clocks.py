@@ -11,11 +11,15 @@ from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.synchronous import EPOCH, SECOND
 from effactor_interpreters.simulation.footprints.footprint import CLOCK
+from effactor_interpreters.simulation.internals.current import Current
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.timers import SimulatedTimers
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.participants import Participants
 
 _EPOCH_SECONDS: Final = int(EPOCH.timestamp())
 
@@ -67,12 +71,27 @@ class LocalClock:
 
 
 class Clocks:
-    """The times that the clocks of actors show, also if a clock is wrong."""
+    """The times that the clocks of actors show, also if a clock is wrong.
 
-    __slots__ = ("_world",)
+    Attributes:
+        wrong: By path, the clocks that are wrong, or have been.
+        offer_fault: Gets the path of an actor that uses its clock, and may make that clock wrong.
+            None while the run has no faults.
+    """
 
-    def __init__(self, world: SimulatedWorld) -> None:
-        self._world = world
+    def __init__(
+        self,
+        clock: VirtualClock,
+        participants: Participants,
+        timers: SimulatedTimers,
+        footprints: Footprints | None,
+    ) -> None:
+        self.wrong: dict[str, LocalClock] = {}
+        self.offer_fault: Callable[[str], None] | None = None
+        self._clock = clock
+        self._participants = participants
+        self._timers = timers
+        self._footprints = footprints
 
     def now(self) -> datetime:
         """Return the time of day."""
@@ -97,42 +116,48 @@ class Clocks:
 
     def _looked_at(self) -> tuple[int, LocalClock | None]:
         """Return the true time, and the clock if it is wrong, or if a fault makes it wrong now."""
-        world = self._world
-        if world.footprints is not None:
-            world.footprints.read(CLOCK)
-        injector = world.injector
-        return world.nanoseconds, None if injector is None else injector.clock_of(world.acting())
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)
+        if self.offer_fault is None:
+            return self._clock.nanoseconds, None
+        return self._clock.nanoseconds, self.used_by(self._participants.acting())
+
+    def used_by(self, path: str) -> LocalClock | None:
+        """Return the clock of an actor that reads the time or sets a timer now.
+
+        Returns:
+            The clock; None if it has always been right.
+        """
+        if self.offer_fault is not None:
+            self.offer_fault(path)
+        return self.wrong.get(path)
 
     def loop_seconds(self) -> float:
         """Return the time that has passed as the event loop does; no fault begins by that."""
-        if self._world.footprints is not None:
-            self._world.footprints.read(CLOCK)
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)
         return self.passed() / SECOND
 
     def passed(self) -> int:
         """Return the same in nanoseconds, for the simulator itself: it is no read of an actor."""
-        world = self._world
-        true, injector = world.nanoseconds, world.injector
-        if injector is None or not injector.state.clocks:
+        true = self._clock.nanoseconds
+        if not self.wrong:
             return true
-        clock = injector.state.clocks.get(world.acting())
+        clock = self.wrong.get(self._participants.acting())
         return true if clock is None else clock.shows(true)
 
     def change(self, path: str, change: Callable[[LocalClock, int], None]) -> None:
         """Change the clock of an actor, and with it when the timers that it has set fire."""
-        world = self._world
-        clock = world.injector_made.state.clocks.setdefault(path, LocalClock())
-        timers = [timer for timer in world.timers.pending() if timer.source == path]
+        clock = self.wrong.setdefault(path, LocalClock())
+        timers = [timer for timer in self._timers.pending() if timer.source == path]
         shown = [clock.shows(timer.when) for timer in timers]
-        change(clock, world.nanoseconds)
-        world.timers.move(zip(timers, map(clock.when, shown), strict=True))
+        change(clock, self._clock.nanoseconds)
+        self._timers.move(zip(timers, map(clock.when, shown), strict=True))
 
     def translated(self, seconds: float, source: str, target: str) -> float:
         """Convert a time that one actor has read from its clock to the clock of another."""
-        injector = self._world.injector
-        if injector is None:
-            return seconds
-        read, told = injector.state.clocks.get(source), injector.state.clocks.get(target)
+        read = self.wrong.get(source)
+        told = self.wrong.get(target)
         if read is told:
             return seconds
         moment = round(seconds * SECOND)
@@ -141,3 +166,6 @@ class Clocks:
         if told is not None:
             moment = told.shows(moment)
         return moment / SECOND
+
+
+current_clocks: Final = Current[Clocks]()

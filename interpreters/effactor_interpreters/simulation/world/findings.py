@@ -15,7 +15,7 @@ from datetime import date, time, timedelta
 from enum import Enum
 from functools import cached_property, lru_cache
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
 from effactor._fields import names_of
@@ -27,13 +27,14 @@ from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
-from effactor_interpreters.simulation.sandbox.loop import A_CALLBACK
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.events.events import Key, MessageArrival, SimulatedEvent
-    from effactor_interpreters.simulation.scenario.run import Run
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 EARLY_TIMEOUT: Final = "TimeoutError (came early)"
 """Among the allowed errors of a run: it has ended with a timeout that the simulator has caused."""
@@ -130,6 +131,17 @@ def _attributes(message: Any) -> list[Any]:
     return [v for n, v in values.items() if not isinstance(getattr(cls, n, None), cached_property)]
 
 
+A_CALLBACK: Final = "a callback"
+"""Who has failed, for an error that reached the exception handler without a task."""
+
+
+class TaskError(NamedTuple):
+    """An error that nobody received, and the task or callback that raised it, in words."""
+
+    who: str
+    error: BaseException
+
+
 class Unheard:
     """Collects the errors of a run that no caller received.
 
@@ -139,11 +151,13 @@ class Unheard:
         is_timeout_early: Whether asyncio's latest timeout fired before other pending events.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(self, participants: Participants, record: RunRecord, max_delay: float) -> None:
         self.permitted: tuple[type[BaseException], ...] = ()
         self.allowed: dict[str, int] = {}
         self.is_timeout_early: bool = False
-        self._world = world
+        self._participants = participants
+        self._record = record
+        self._max_delay = max_delay
         self._found: list[tuple[BaseException, str, str]] = []
 
     def raised(self, cell: Cell, message: Any, error: BaseException) -> None:
@@ -159,7 +173,7 @@ class Unheard:
 
     def unhandled(self, target: str, path: str, message: Any) -> None:
         """Record a message sent with `tell` for which the actor has no handler."""
-        cell = self._world.cell_at(path)
+        cell = self._participants.cell_at(path)
         error = Unhandled(target, message, () if cell is None else cell.behavior.names)
         story = (
             f"{brief(message)} was sent with tell, so no sender received this error: add a handler"
@@ -174,8 +188,7 @@ class Unheard:
     @property
     def _after_fault(self) -> str:
         """What allows an error that a fault may have caused."""
-        injector = self._world.injector
-        return " (after a fault)" if injector is not None and injector.injected else ""
+        return " (after a fault)" if self._record.injected else ""
 
     def excuses(self, error: BaseException) -> bool:
         """Tell whether an error that ends the run says only that a timeout came early.
@@ -186,15 +199,15 @@ class Unheard:
         inner: Any = error
         while len(getattr(inner, "exceptions", ())) == 1:  # of a task group
             inner = inner.exceptions[0]
-        early = self.is_timeout_early and self._world.conditions.max_delay <= MAX_DELAY
+        early = self.is_timeout_early and self._max_delay <= MAX_DELAY
         if early and type(inner) is TimeoutError:
             self.allowed[EARLY_TIMEOUT] = 1
             return True
         return False
 
-    def check(self) -> None:
-        """Raise the first error that nothing allows; a note says how to allow it."""
-        for name, error in self._world.loop().died():
+    def check(self, died: Iterable[TaskError]) -> None:
+        """Raise the first error that nothing allows, also of tasks; a note says how to allow it."""
+        for name, error in died:
             story = f"the task {name} raised this error, and was never awaited: await it"
             if name == A_CALLBACK:
                 story = "only the exception handler of the loop received this error: catch it"
@@ -206,8 +219,3 @@ class Unheard:
                 note(error, f"{story}, or allow it with sim.allow({name})")
                 raise error
             self.allowed[allowed] = self.allowed.get(allowed, 0) + 1
-
-
-def has_passed(run: Run[Any]) -> bool:
-    """Tell whether a run has come to its end without an error, and not only been excused."""
-    return run.ok and EARLY_TIMEOUT not in run.allowed

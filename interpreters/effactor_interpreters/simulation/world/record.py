@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from effactor._quoting import quoted
-from effactor.traces._record import Kind, TraceRecord, brief
-from effactor_interpreters.fibers.exception_notes import reported
+from effactor.traces._record import Kind, TraceRecord
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
-from effactor_interpreters.simulation.world.wait_graph import cause_in
+from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
+from effactor_interpreters.simulation.internals.current import Current
 
 if TYPE_CHECKING:
-    from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.simulation.faults.events import UnplannedFault
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor.errors import Deadlock
+    from effactor_interpreters.simulation.footprints.footprint import Object
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.world.clock import VirtualClock
 
 
 # Nearly each step makes one, and a named tuple or a frozen dataclass takes longer to make.
@@ -41,41 +39,44 @@ class RunRecord:
 
     Attributes:
         entries: One for each event or effect, in order.
-        faults: The faults that were not planned.
         dead_letters: Messages that no actor handled; `step` is the number of the latest entry
             before. They are no entries, and so they are not part of the digest.
         failures: Exceptions of handlers that no sender received, in words.
+        injected: How many faults of each kind have happened.
+        left_out: The rules of thumb by which orders or outcomes were not offered, in words.
+        escaped: The first attempt to leave the simulation, or to block it for ever; or what a
+            strategy has raised within a step. It is kept because a handler may swallow it.
+        broken: A deadlock that has made a handler fail. It fails the run too.
+        has_ended: Whether the run is over. Coroutines that are closed then still run `finally`, but
+            nothing is sent, set or recorded any more.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(self, clock: VirtualClock, footprints: Footprints | None) -> None:
         self.entries: list[RecordEntry] = []
-        self.faults: list[UnplannedFault] = []
         self.dead_letters: list[TraceRecord] = []
         self.failures: list[str] = []
-        self._world = world
+        self.injected: dict[str, int] = {}
+        self.left_out: dict[str, None] = {}
+        self.escaped: BaseException | None = None
+        self.broken: Deadlock | None = None
+        self.has_ended: bool = False
+        self._clock = clock
+        self._footprints = footprints
 
     @property
     def next_number(self) -> int:
         """The number that the next entry will have."""
         return len(self.entries) + 1
 
-    def add_failure(self, cell: Cell, message: object, error: BaseException) -> None:
-        """Record an exception that no sender receives. If it is a deadlock, the run fails."""
-        world = self._world
-        self.failures.append(f"{cell.full_path} raised {quoted(error)} for {brief(message)}")
-        world.broken = world.broken or cause_in(error)
-        world.note("failure", cell.ref.path, cell.ref.path, error)
-        reported(error)
-        world.unheard.raised(cell, message, error)
+    def note(self, kind: Kind, source: str, target: str, subject: object) -> None:
+        """Record an effect that is no event."""
+        if not self.has_ended:
+            self.entries.append(RecordEntry(kind, source, target, subject, self._clock.nanoseconds))
 
-    def add_dead_letter(self, message: object, full_path: str, lost: str) -> None:
-        """Record a dead letter; *lost* says why it is one."""
-        world = self._world
-        if world.has_ended:
-            return
-        path = re.sub("^/[^/]+", "", full_path)
-        if lost == UNHANDLED:
-            world.unheard.unhandled(full_path, path, message)
-        step = len(self.entries)
-        record = TraceRecord(step, "tell", world.sender(), path, message, world.clock())
-        self.dead_letters.append(record)
+    def used(self, shared: Object = OUTSIDE) -> None:
+        """Record that this step has used something; by default the network or a store."""
+        if self._footprints is not None:
+            self._footprints.write(shared)
+
+
+current_record: Final = Current[RunRecord]()

@@ -10,8 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.turns.current_task import current_tasks
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Beginning
 from effactor_interpreters.simulation.events.timers import SimulatedTimer
 from effactor_interpreters.simulation.events.wake_ups import WakeUp, place_of
@@ -21,51 +20,102 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.state.runs import ProgramRun
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+    from effactor_interpreters.simulation.events.timers import SimulatedTimers
+    from effactor_interpreters.simulation.events.wake_ups import WakeUps
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.internals.handles import SimulatedHandle
+    from effactor_interpreters.simulation.world.actor_clocks import Clocks
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 
 class EventScheduler:
-    """Makes all events but those of messages, and gives each its order and its key."""
+    """Makes all events but those of messages, and gives each its order and its key.
 
-    def __init__(self, world: SimulatedWorld) -> None:
-        self._world = world
-        self._loop = world.loop()
+    Attributes:
+        arrivals: The packets and the like that have not arrived, each in its default way.
+    """
+
+    def __init__(
+        self,
+        *,
+        clock: VirtualClock,
+        clocks: Clocks,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        footprints: Footprints | None,
+        timers: SimulatedTimers,
+        wake_ups: WakeUps,
+        under_way: EventsInFlight,
+    ) -> None:
+        self.arrivals: list[Arrival] = []
+        self._clock = clock
+        self._clocks = clocks
+        self._counters = counters
+        self._participants = participants
+        self._record = record
+        self._footprints = footprints
+        self._timers = timers
+        self._wake_ups = wake_ups
+        self._under_way = under_way
+
+    def call_later(
+        self, seconds: float, callback: Callable[[], object], what: str
+    ) -> SimulatedTimer:
+        """Set a timer *seconds* from now."""
+        return self.set_timer(self._clocks.passed() + round(seconds * SECOND), callback, what)
 
     def set_timer(self, when: int, callback: Callable[[], object], what: str) -> SimulatedTimer:
         """Set a timer at *when*, in nanoseconds of the clock of the current actor."""
-        world = self._world
-        world.events += 1
-        if world.footprints is not None:
-            world.footprints.read(CLOCK)
-        source = world.sender()
+        self._counters.events += 1
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)
+        source = self._participants.sender()
         if source == SCENARIO:
-            source = world.stepper.affected
-        if world.injector is not None and when > world.clocks.passed():
-            clock = world.injector.clock_of(source)
+            source = self._participants.affected
+        if self._clocks.offer_fault is not None and when > self._clocks.passed():
+            clock = self._clocks.used_by(source)
             if clock is not None:
                 when = clock.when(when)
-        when = max(when, world.nanoseconds)
-        key = world.key_of_effect(source)
-        lasts = when - world.nanoseconds
+        when = max(when, self._clock.nanoseconds)
+        key = self._counters.key_of_effect(source)
+        lasts = when - self._clock.nanoseconds
         timer = SimulatedTimer(
-            when, when, world.events, key, world.origin, what, source, callback, lasts
+            when,
+            when,
+            self._counters.events,
+            key,
+            self._counters.origin,
+            what,
+            source,
+            callback,
+            lasts,
         )
-        timer.system = world.replicas.current()
-        if not world.has_ended:
-            world.timers.add(timer)
+        timer.system = self._participants.current_system()
+        if not self._record.has_ended:
+            self._timers.add(timer)
         return timer
 
     def fault_timer(self, when: int, callback: Callable[[], object], what: str) -> SimulatedTimer:
         """Set a timer of a fault at *when*, in nanoseconds; it is no effect of an actor or run."""
-        world = self._world
-        when = max(when, world.nanoseconds)
-        key = world.numbered(("/faults",))
+        when = max(when, self._clock.nanoseconds)
+        key = self._counters.numbered(("/faults",))
         timer = SimulatedTimer(
-            when, when, world.number(), key, world.origin, what, "/faults", callback
+            when,
+            when,
+            self._counters.number(),
+            key,
+            self._counters.origin,
+            what,
+            "/faults",
+            callback,
         )
-        if not world.has_ended:
-            world.timers.insert(timer)
+        if not self._record.has_ended:
+            self._timers.insert(timer)
         return timer
 
     def resume_later(
@@ -78,56 +128,63 @@ class EventScheduler:
             suspended: Its coroutine, if it has only let others run; None if it has waited.
             maker: Path of its creator, if this is its first step.
         """
-        world = self._world
-        if world.footprints is not None:
-            world.footprints.read(CLOCK)  # no timer fires long before it resumes
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)  # no timer fires long before it resumes
         place = None if suspended is None or maker else place_of(suspended)
-        world.events += 1
-        key = world.numbered((path, "wake"))
-        task = current_tasks.get(self._loop)  # a handler's cell, perhaps
+        self._counters.events += 1
+        key = self._counters.numbered((path, "wake"))
+        task = self._participants.current_task()  # a handler's cell, perhaps
         waker = maker
         if task is not None and not maker:
-            waker = task.ref.path if isinstance(task, Cell) else self._loop.path_of(task)
-        order = (-world.origin, world.events)
+            waker = self._participants.path_of(task)
+        order = (-self._counters.origin, self._counters.events)
         event = WakeUp(order, key, path, owner, None, callback, place, waker, bool(maker))
-        world.wake_ups.add(event, world.nanoseconds)
+        self._wake_ups.add(event, self._clock.nanoseconds)
 
     def call_back_later(
         self, callback: SimulatedHandle, function: object, args: Sequence[object], *, is_users: bool
     ) -> None:
         """Let a callback run that was given to `call_soon` or to a future."""
-        world = self._world
         name = getattr(function, "__name__", type(function).__name__).strip("<>")
-        key = world.numbered(("/callbacks", "wake"))
-        owner = world.acting()
+        key = self._counters.numbered(("/callbacks", "wake"))
+        owner = self._participants.acting()
         source = f"/{name}"
         if source == SCENARIO:
             source += "()"  # a function with this name is not the test's own task
         if not is_users:  # people see for whom it works
             source = f"{owner}/{name}"
-            world.clients.names[source] = world.clients.names.get(owner, owner)
-        order = (-world.origin, world.number())
+            self._participants.clients.names[source] = self._participants.clients.names.get(
+                owner, owner
+            )
+        order = (-self._counters.origin, self._counters.number())
         place = [function, *args]
         event = WakeUp(order, key, source, owner, None, callback, place, is_callback=True)
-        world.wake_ups.add(event, world.nanoseconds)
+        self._wake_ups.add(event, self._clock.nanoseconds)
 
     def expect(
         self, source: str, target: str, ways: dict[Any, Callable[[], object]], *, prompt: bool
     ) -> Arrival:
-        """Make an `Arrival` for each of the *ways*, of which one will happen; return the first."""
-        world = self._world
-        order = (-world.origin, world.number())
-        key = world.numbered((source, "io"))
+        """Let something outside of the loop happen in a later step, see `Arrival`.
+
+        Args:
+            ways: What may happen, by its words. All but the first need a `max_delay` above 0,
+                because in them a part is late.
+
+        Returns:
+            The event of the first way.
+        """
+        order = (-self._counters.origin, self._counters.number())
+        key = self._counters.numbered((source, "io"))
         events: list[Arrival] = []
         for n, (words, action) in enumerate(ways.items()):
             events.append(Arrival(order, (n, *key), source, target, words, action, prompt, events))
-        if not world.has_ended:
-            world.arrivals.append(events[0])
+        if not self._record.has_ended:
+            self.arrivals.append(events[0])
         return events[0]
 
     def begin_later(self, run: ProgramRun) -> None:
         """Let a program begin in a later step."""
-        order = (0, self._world.number())
+        order = (0, self._counters.number())
         path = run.path
         event = Beginning(order, (path, "begin"), path, path, None, run.begin)
-        self._world.under_way.begin(run, event)
+        self._under_way.begin(run, event)

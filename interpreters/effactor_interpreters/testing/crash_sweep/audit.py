@@ -34,8 +34,8 @@ from effactor.errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.source_lines import is_users, line_of
-from effactor_interpreters.simulation import sandbox
-from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.simulation import internals, sandbox
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
 
@@ -55,6 +55,7 @@ _SHARED_GENERATOR: Final[object] = getattr(random.random, "__self__", None)
 # The files between a body's call and the built-in function that it ends in.
 _WRAPPERS: Final = (
     str(Path(sandbox.__file__).parent),
+    str(Path(internals.__file__).parent),
     *(str(module.__file__) for module in (random, secrets, uuid)),
 )
 _INTERPRETERS: Final = str(Path(effactor_interpreters.__file__).parent)

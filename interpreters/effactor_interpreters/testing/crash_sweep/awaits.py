@@ -12,7 +12,7 @@ from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users, line_of
-from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
+from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -88,7 +88,7 @@ class ClientExecution(Execution):
             self._delays = Random(self._seed())
             self._counter = self._new_counter()
             downtime = self.trial.crashes[len(self.crashes) - 1].downtime
-            self._latest.process.skip(downtime + RESTART_SECONDS)
+            self._latest.process.virtual_clock.skip(downtime + RESTART_SECONDS)
 
     @override
     async def _perform(self, release: Release) -> None:

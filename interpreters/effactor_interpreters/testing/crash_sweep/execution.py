@@ -214,7 +214,7 @@ class Execution(ABC):
         """Pass the point of a suspended coroutine. Note the runs of a process that is to fail."""
         self._counter.after_step()
         process = self._latest.process
-        if is_idle or process.steps >= process.max_steps:
+        if is_idle or process.counters.steps >= process.counters.max_steps:
             statuses = process.disk.at_once(self._latest.engine.statuses(RunFilter()))
             self._unfinished = [each for each in statuses if each.state in {"running", "stuck"}]
         return not is_idle

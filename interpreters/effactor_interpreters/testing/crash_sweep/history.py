@@ -120,7 +120,7 @@ class TrialHistory:
         if delay:
             await asyncio.sleep(delay)
         text = step.text if run == RUN else f"run {quoted(run)}: {step.text}"
-        self._process.note("io", "/run", "/run", text)
+        self._process.record.note("io", "/run", "/run", text)
         if isinstance(step.operation, EngineStep):
             return  # it does no harm to repeat one, and it never travels to a worker
         self.steps.append(step)

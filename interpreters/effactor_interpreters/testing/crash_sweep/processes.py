@@ -29,12 +29,13 @@ from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
-from effactor_interpreters.simulation.sandbox.guard import Inside
-from effactor_interpreters.simulation.sandbox.patches import current_world
 from effactor_interpreters.simulation.scenario.run import Run, run_in
-from effactor_interpreters.simulation.world.outside import SimulatedDatabase
-from effactor_interpreters.simulation.world.stepping import Stepper
-from effactor_interpreters.simulation.world.world import SimulatedWorld
+from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
+from effactor_interpreters.simulation.stepping.simulated_world import (
+    Inside,
+    SimulatedWorld,
+    current_world,
+)
 from effactor_interpreters.testing.crash_sweep.subject import FILE, of_run
 
 if TYPE_CHECKING:
@@ -105,17 +106,16 @@ class Process(SimulatedWorld):
     def __init__(self, seed: int, max_steps: int, dead: Process | None = None) -> None:
         max_refuels = max(1, max_steps // _STEPS_PER_REFUEL)
         super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, max_refuels)
-        self.stepper: Stepper = _ObservedStepper(self, max_refuels)
-        self.max_steps = max_steps
+        self.counters.max_steps = max_steps
         self.observer: ProcessObserver | None = None
         self.is_dead: bool = False
         self._suspended: list[asyncio.Task[Any]] = []
         if dead is None:
-            self.databases[FILE] = SweptDatabase(FILE, self.used)
+            self.databases[FILE] = SweptDatabase(FILE, self.record.used)
         else:
             self.databases: dict[str, SqliteDatabase] = dead.databases
             self.record.entries = dead.record.entries
-            self.nanoseconds: int = dead.nanoseconds
+            self.virtual_clock.advance_to(dead.virtual_clock.nanoseconds)
             self.disk.disown()
 
     @property
@@ -131,14 +131,24 @@ class Process(SimulatedWorld):
         def scenario(sim: Simulation) -> None:
             sim.run_coroutine(main(sim.system))
 
-        return context.copy().run(run_in, self, scenario, self.max_steps)
+        return context.copy().run(run_in, self, scenario, self.counters.max_steps)
 
     def die(self) -> None:
         """Crash."""
         self.is_dead = True
         self.observer = None
-        self.note("crash", "/run", "/run", None)
+        self.record.note("crash", "/run", "/run", None)
         self._suspended = [*self.loop().unfinished()]  # or the garbage collector would close them
+
+    @override
+    def step(self, *, timers: bool = True) -> bool:
+        """Let the observer act after each step."""
+        has_moved = super().step(timers=timers)
+        if self.observer is not None:
+            has_moved = self.observer.after_step(is_idle=not has_moved)
+        if self.is_dead:
+            raise ProcessDied
+        return has_moved
 
     @override
     def end(self) -> None:
@@ -166,24 +176,6 @@ def without_reports() -> Generator[None]:
         yield
     finally:
         sys.unraisablehook = hook
-
-
-@final
-class _ObservedStepper(Stepper):
-    """It lets the observer of a process act after each step."""
-
-    def __init__(self, process: Process, max_refuels: int) -> None:
-        super().__init__(process, max_refuels)
-        self._process = process
-
-    @override
-    def step(self, *, timers: bool = True) -> bool:
-        has_moved = super().step(timers=timers)
-        if self._process.observer is not None:
-            has_moved = self._process.observer.after_step(is_idle=not has_moved)
-        if self._process.is_dead:
-            raise ProcessDied
-        return has_moved
 
 
 class _JournalEnd(NamedTuple):
@@ -312,12 +304,12 @@ class SweptDatabase(SimulatedDatabase):
     @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
         transaction = PendingTransaction(self, function)
-        process = current_world()
+        process = current_world.get()
         if self._is_outsider or not isinstance(process, Process):
             return transaction.commit()
         # A turn takes long, so there is one only if others can come first, or to notice a livelock.
-        process.steps += writes
-        if process.wake_ups.ready or not process.steps % _STEPS_BETWEEN_TURNS:
+        process.counters.steps += writes
+        if process.wake_ups.ready or not process.counters.steps % _STEPS_BETWEEN_TURNS:
             await asyncio.sleep(0)
         with suppress(ProcessDied):
             if writes and process.observer is not None:

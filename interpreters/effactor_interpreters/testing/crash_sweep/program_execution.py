@@ -103,7 +103,7 @@ class ProgramExecution(Execution):
             self._sender.send_early()
         if self._arrival == "down":
             self._sender.send_withheld("just after the crash")
-        self._latest.process.skip(self.trial.downtime + RESTART_SECONDS)
+        self._latest.process.virtual_clock.skip(self.trial.downtime + RESTART_SECONDS)
         if self._arrival == "restart":
             self._sender.send_withheld("at the end of the downtime")
 
@@ -183,7 +183,7 @@ class ProgramExecution(Execution):
         return not self._latest.process.disk.at_once(self._latest.engine.inbox(RUN))
 
     def _has_waited_too_long(self) -> bool:
-        is_half_used = self._latest.process.steps > self._subject.max_steps // 2
+        is_half_used = self._latest.process.counters.steps > self._subject.max_steps // 2
         return is_half_used or self.history.fired_timers >= MAX_TIMERS_WITHOUT_SIGNAL
 
     def _resumption(self) -> Resumption:
@@ -207,7 +207,7 @@ class ProgramExecution(Execution):
             self._sender.send_withheld(point.text)
         if moment == self.trial.cancel and self._is_stored():
             self._cancelled_at = point.text
-            self._latest.process.note("io", "/run", "/run", "the run is cancelled")
+            self._latest.process.record.note("io", "/run", "/run", "the run is cancelled")
             self._latest.process.disk.at_once(self._latest.durable.cancel(RUN))
         if moment == self.trial.crash:
             self._crash(point.text)

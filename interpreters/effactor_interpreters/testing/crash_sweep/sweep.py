@@ -40,15 +40,16 @@ from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.runtime.virtual.registry import Actors
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
+from effactor_interpreters.simulation.internals.current import is_simulated
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
 from effactor_interpreters.simulation.reports.observer import StepObserver
 from effactor_interpreters.simulation.reports.story import story_of_crash
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
-from effactor_interpreters.simulation.world.world import SimulatedWorld
+from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld, current_world
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.client_execution import ClientExecution
 from effactor_interpreters.testing.crash_sweep.client_search import ClientSearch
@@ -234,7 +235,7 @@ def _sweeping() -> Generator[ExitStack]:
         cleanup.callback(collect_remains)
         patches = Patches()
         cleanup.callback(patches.undo)
-        patches.put_inside(VirtualOwner, "out_of_fuel", _out_of_fuel)
+        patches.put_inside(current_world, VirtualOwner, "out_of_fuel", _out_of_fuel)
         quiet = _EachErrorOnce()
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
@@ -307,7 +308,7 @@ class _EachErrorOnce(logging.Filter):
 
     @override
     def filter(self, record: logging.LogRecord) -> bool:
-        if current_world() is None:
+        if not is_simulated():
             return True
         text = record.getMessage()
         is_new = text not in self._seen

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.simulation.sandbox.guard import call_site
+from effactor_interpreters.simulation.sandbox.call_sites import call_site
 
 if TYPE_CHECKING:
     from collections.abc import Callable

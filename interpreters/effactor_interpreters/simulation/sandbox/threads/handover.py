@@ -26,7 +26,7 @@ from typing import Final, TypeAlias
 
 from effactor.errors import EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
-from effactor_interpreters.simulation.sandbox.patches import is_suspended, moved_to
+from effactor_interpreters.simulation.internals.current import is_suspended, moved_to
 
 Job: TypeAlias = Callable[[], object]
 

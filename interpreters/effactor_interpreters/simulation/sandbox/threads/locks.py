@@ -25,7 +25,6 @@ Rejected:
 
 from __future__ import annotations
 
-import _thread
 import queue
 import sys
 import threading
@@ -37,32 +36,23 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
 from effactor_interpreters.fibers.source_lines import is_users
-from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.patches import (
-    Patches,
-    current_world,
-    latest_world,
-    moved_to,
-)
-from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall, ThreadWait
-from effactor_interpreters.simulation.sandbox.threads.handover import LOOK, THREAD_TIMEOUT
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
+from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of
+from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from types import FrameType
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
-
-AnyLock: TypeAlias = Any
-"""A `Lock` or an `RLock`. Their private methods have no types."""
+    from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock, LockHolders
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
 AnyCondition: TypeAlias = Any
-"""A `Condition`, likewise."""
+"""A `Condition`. Its private methods have no types."""
 
-_LOCK: Final[type] = _thread.LockType
-_RLOCK: Final[type] = _thread.RLock
 _REAL_ACQUIRE: Final[dict[type, Callable[..., bool]]] = {
-    kind: vars(kind)["acquire"] for kind in (_LOCK, _RLOCK)
+    kind: vars(kind)["acquire"] for kind in (LOCK, RLOCK)
 }
 _REAL_GET: Final[Callable[..., object]] = vars(queue.SimpleQueue)["get"]
 
@@ -72,84 +62,25 @@ _TAKING_FOR_CALLER: Final = frozenset({"threading", "queue", "contextlib"})
 """Modules that take a lock because their caller asks for it, as in `with semaphore`."""
 
 
-class LockHolders:
-    """What one run knows about locks.
-
-    Attributes:
-        own_threads: The identities of its threads, which also import modules outside of it.
-        used_outside: The locks that a thread outside of the simulation has taken during the run.
-        waited: Seconds of real time that were spent in vain, by lock or condition.
-    """
-
-    def __init__(self) -> None:
-        self.own_threads: set[int] = {threading.get_ident()}
-        self.used_outside: set[object] = set()
-        self.waited: dict[object, float] = {}
-        self._takers: dict[AnyLock, ThreadCall | str] = {}
-
-    def record(self, lock: AnyLock, world: SimulatedWorld) -> None:
-        """Learn that the current thread of the simulation takes a lock."""
-        if world.threads.running is not None:
-            self._takers[lock] = world.threads.running
-        elif world.system is None:
-            self._takers[lock] = SCENARIO  # The garbage collector runs finalizers at any moment.
-        else:
-            self._takers[lock] = world.sender()
-
-    def holder_of(self, lock: object) -> ThreadCall | str | None:
-        """Return the call, or the path of the task, that has taken a lock last; else None."""
-        return self._takers.get(lock)
-
-    def release_all(self, call: ThreadCall) -> None:
-        """Release what a call that was unwound still holds. Its own thread calls this."""
-        for lock, taker in list(self._takers.items()):
-            if taker is not call:
-                continue
-            if _kind_of(lock) is _RLOCK:
-                if lock._is_owned():
-                    lock._release_save()
-            elif lock.locked() and lock not in self.used_outside:
-                lock.release()
-
-    def wait_for_outside(
-        self, awaited: object, real_wait: Callable[[float], bool], timeout: float | None
-    ) -> bool:
-        """Wait in real time, as far as the run has any left for *awaited*; tell if that helped."""
-        is_held_here = awaited in self._takers
-        waited = self.waited.get(awaited, 0.0)
-        seconds = (LOOK if is_held_here else THREAD_TIMEOUT) - waited
-        if timeout is not None:
-            seconds = min(seconds, timeout)
-        seconds = max(0.0, seconds)
-        with moved_to(None):
-            has_succeeded = real_wait(seconds)
-        self.waited[awaited] = 0.0 if has_succeeded else waited + seconds
-        return has_succeeded
-
-
 # ---------------------------------------------------------------- Lock and RLock
 
 
-def _kind_of(lock: AnyLock) -> type:
-    return _LOCK if isinstance(lock, _LOCK) else _RLOCK
-
-
 def _is_free(lock: AnyLock) -> bool:
-    if isinstance(lock, _RLOCK):  # It has no `locked` before Python 3.14.
-        return bool(vars(_RLOCK)["__repr__"](lock).startswith("<unlocked"))
+    if isinstance(lock, RLOCK):  # It has no `locked` before Python 3.14.
+        return bool(vars(RLOCK)["__repr__"](lock).startswith("<unlocked"))
     return not lock.locked()
 
 
 def _is_owned_outside(lock: AnyLock, holders: LockHolders) -> bool:
     """Tell it of an `RLock`: after `Condition.wait`, a thread takes that again in C, unnoticed."""
-    if not isinstance(lock, _RLOCK):
+    if not isinstance(lock, RLOCK):
         return False
-    owner = vars(_RLOCK)["__repr__"](lock).partition("owner=")[2].split()[0]
+    owner = vars(RLOCK)["__repr__"](lock).partition("owner=")[2].split()[0]
     return int(owner) not in holders.own_threads
 
 
 def _offer_switch(
-    world: SimulatedWorld, lock: AnyLock, caller: FrameType, *, blocking: bool
+    threads: SimulatedThreads, lock: AnyLock, caller: FrameType, *, blocking: bool
 ) -> None:
     """Let others run before the user's code takes a lock, itself or through such as a queue."""
     # A condition calls `acquire` without blocking only to check that its lock is held.
@@ -159,38 +90,38 @@ def _offer_switch(
     if not is_users(caller.f_code.co_filename):
         return
     if blocking or _is_free(lock):
-        world.threads.let_others_run(_in_words(lock))
+        threads.let_others_run(_in_words(lock))
     else:
-        world.threads.poll(f"an attempt to take {_in_words(lock)}")
+        threads.poll(f"an attempt to take {_in_words(lock)}")
 
 
 def _note_use_outside(lock: AnyLock) -> None:
-    world = latest_world()
-    if world is not None and threading.get_ident() not in world.threads.locks.own_threads:
-        world.threads.locks.used_outside.add(lock)
+    threads = current_threads.latest()
+    if threads is not None and threading.get_ident() not in threads.locks.own_threads:
+        threads.locks.used_outside.add(lock)
 
 
 def _acquire(lock: AnyLock, blocking: bool = True, timeout: float = -1) -> bool:
     """Stand for `acquire`."""
-    real_acquire = _REAL_ACQUIRE[_kind_of(lock)]
-    world = current_world()
-    if world is None:
+    real_acquire = _REAL_ACQUIRE[kind_of(lock)]
+    threads = current_threads.get()
+    if threads is None:
         _note_use_outside(lock)
         return real_acquire(lock, blocking, timeout)
-    if world.threads.running is not None:
-        _offer_switch(world, lock, sys._getframe(1), blocking=blocking)
+    if threads.running is not None:
+        _offer_switch(threads, lock, sys._getframe(1), blocking=blocking)
     if not blocking or timeout == 0 or (timeout < 0 and timeout != -1):
         is_taken = real_acquire(lock, blocking, timeout)  # It returns or raises at once.
     else:
-        is_taken = _take(world, lock, None if timeout == -1 else timeout)
+        is_taken = _take(threads, lock, None if timeout == -1 else timeout)
     if is_taken:
-        world.threads.locks.record(lock, world)
+        threads.record_taker(lock)
     return is_taken
 
 
-def _take(world: SimulatedWorld, lock: AnyLock, timeout: float | None) -> bool:
-    real_acquire = partial(_REAL_ACQUIRE[_kind_of(lock)], lock)
-    holders = world.threads.locks
+def _take(threads: SimulatedThreads, lock: AnyLock, timeout: float | None) -> bool:
+    real_acquire = partial(_REAL_ACQUIRE[kind_of(lock)], lock)
+    holders = threads.locks
     while not real_acquire(False):
         if _is_owned_outside(lock, holders):
             holders.used_outside.add(lock)
@@ -199,13 +130,13 @@ def _take(world: SimulatedWorld, lock: AnyLock, timeout: float | None) -> bool:
         if may_be_held_outside and holders.wait_for_outside(lock, real_wait, timeout):
             return True
         wait = ThreadWait(_in_words(lock), partial(_is_free, lock), timeout, lock=lock)
-        if not world.threads.wait(wait):
+        if not threads.wait(wait):
             return False
     return True
 
 
 def _in_words(lock: AnyLock) -> str:
-    return "a threading.Lock" if isinstance(lock, _LOCK) else "a threading.RLock"
+    return "a threading.Lock" if isinstance(lock, LOCK) else "a threading.RLock"
 
 
 class _Enter:
@@ -214,14 +145,14 @@ class _Enter:
     def __get__(self, lock: AnyLock, _kind: type | None = None) -> Callable[..., bool]:
         if lock is None:
             return _acquire  # `ExitStack` calls it through the class.
-        world = current_world()
-        if world is None:
+        threads = current_threads.get()
+        if threads is None:
             _note_use_outside(lock)
-        elif world.threads.running is None and _is_free(lock):
-            world.threads.locks.record(lock, world)
+        elif threads.running is None and _is_free(lock):
+            threads.record_taker(lock)
         else:
             return MethodType(_acquire, lock)
-        return MethodType(_REAL_ACQUIRE[_kind_of(lock)], lock)
+        return MethodType(_REAL_ACQUIRE[kind_of(lock)], lock)
 
 
 _ENTER: Final = _Enter()
@@ -250,14 +181,14 @@ class _Notification:
 
 
 def _wait_for_notification(
-    world: SimulatedWorld, condition: AnyCondition, timeout: float | None
+    threads: SimulatedThreads, condition: AnyCondition, timeout: float | None
 ) -> bool:
     notification = _Notification()
     wait = ThreadWait(_awaited_class(), lambda: notification.has_come, timeout)
     condition._waiters.append(notification)
     saved = condition._release_save()
     try:
-        return world.threads.wait(wait)
+        return threads.wait(wait)
     finally:
         with suppress(ValueError):  # `notify` has removed it.
             condition._waiters.remove(notification)
@@ -279,18 +210,17 @@ def _awaited_class() -> str:
     return f"a {name}"
 
 
-def _may_be_notified_outside(world: SimulatedWorld, condition: AnyCondition) -> bool:
-    threads = world.threads
+def _may_be_notified_outside(threads: SimulatedThreads, condition: AnyCondition) -> bool:
     if threads.calls:  # One of these is far more likely to, and cannot while real time passes.
         return condition._lock in threads.locks.used_outside
-    made_in = getattr(condition, "effactor_world", None)
-    if made_in is not None and made_in() is world:
+    made_in = getattr(condition, "effactor_threads", None)
+    if made_in is not None and made_in() is threads:
         return False
-    return _has_threads_outside(world)
+    return _has_threads_outside(threads)
 
 
-def _has_threads_outside(world: SimulatedWorld) -> bool:
-    own = sum(len(pool.threads) for pool in world.threads.pools.values())
+def _has_threads_outside(threads: SimulatedThreads) -> bool:
+    own = sum(len(pool.threads) for pool in threads.pools.values())
     return threading.active_count() > own + 1
 
 
@@ -300,22 +230,22 @@ def _install_conditions(patches: Patches) -> None:
 
     def init(condition: AnyCondition, lock: AnyLock = None) -> None:
         real_init(condition, lock)
-        world = current_world()
-        if world is not None:
-            condition.effactor_world = ref(world)
+        threads = current_threads.get()
+        if threads is not None:
+            condition.effactor_threads = ref(threads)
 
     def wait(condition: AnyCondition, timeout: float | None = None) -> bool:
-        world = current_world()
-        if world is None or not condition._is_owned():
+        threads = current_threads.get()
+        if threads is None or not condition._is_owned():
             return real_wait(condition, timeout)
         # Each flush in a notebook waits for the thread that sends the output, which needs no help.
         if sys._getframe(2).f_globals.get("__name__") == "ipykernel.iostream":
             return True
-        if _may_be_notified_outside(world, condition) and world.threads.locks.wait_for_outside(
+        if _may_be_notified_outside(threads, condition) and threads.locks.wait_for_outside(
             condition, partial(real_wait, condition), timeout
         ):
             return True
-        return _wait_for_notification(world, condition, timeout)
+        return _wait_for_notification(threads, condition, timeout)
 
     patches.put(threading.Condition, "__init__", init)
     patches.put(threading.Condition, "wait", wait)
@@ -333,14 +263,14 @@ def _get(
     items: queue.SimpleQueue[object], block: bool = True, timeout: float | None = None
 ) -> object:
     """Stand for `SimpleQueue.get`."""
-    world = current_world()
+    threads = current_threads.get()
     is_invalid = timeout is not None and timeout < 0
-    if world is None or not block or is_invalid:
+    if threads is None or not block or is_invalid:
         return _REAL_GET(items, block, timeout)
-    if not world.threads.calls and _has_threads_outside(world):
+    if not threads.calls and _has_threads_outside(threads):
         return _REAL_GET(items, block, timeout)
     if items.empty():
-        world.threads.wait(ThreadWait("a queue.SimpleQueue", lambda: not items.empty(), timeout))
+        threads.wait(ThreadWait("a queue.SimpleQueue", lambda: not items.empty(), timeout))
     return items.get_nowait()
 
 

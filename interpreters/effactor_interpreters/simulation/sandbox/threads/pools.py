@@ -18,15 +18,16 @@ from functools import partial
 from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.threads import sqlite_locks
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
+from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
 
 _DEFAULT_WORKERS: Final = 32
 """Of the loop's own executor: live, their number depends on the machine."""
@@ -41,7 +42,11 @@ def _pool_of(threads: SimulatedThreads, executor: ThreadPoolExecutor) -> Simulat
 
 
 def _submit(
-    threads: SimulatedThreads, executor: ThreadPoolExecutor, function: partial[object]
+    threads: SimulatedThreads,
+    executor: ThreadPoolExecutor,
+    function: partial[object],
+    *,
+    is_lookup: bool,
 ) -> Future[object]:
     """Do what `ThreadPoolExecutor.submit` does."""
     future = Future[object]()
@@ -59,7 +64,7 @@ def _submit(
             set_outcome = partial(future.set_exception, error)
         _complete(threads, future, set_outcome)
 
-    threads.submit(pool, job, future, is_lookup=function.func in (getaddrinfo, getnameinfo))
+    threads.submit(pool, job, future, is_lookup=is_lookup)
     return future
 
 
@@ -138,7 +143,7 @@ def install(patches: Patches) -> None:
     real_start = threading.Thread.start
 
     def submit(
-        world: SimulatedWorld,
+        threads: SimulatedThreads,
         executor: ThreadPoolExecutor,
         function: Callable[..., object],
         /,
@@ -147,7 +152,12 @@ def install(patches: Patches) -> None:
     ) -> Future[object]:
         if executor._shutdown:
             return real_submit(executor, function, *args, **kwargs)  # It raises.
-        return _submit(world.threads, executor, partial(function, *args, **kwargs))
+        call = partial(function, *args, **kwargs)
+        is_lookup = call.func in (getaddrinfo, getnameinfo)
+        if not is_lookup:
+            # Only now, so that a campaign without threads does not pay for these patches.
+            sqlite_locks.install(patches)
+        return _submit(threads, executor, call, is_lookup=is_lookup)
 
     def shutdown(
         executor: ThreadPoolExecutor,
@@ -156,18 +166,19 @@ def install(patches: Patches) -> None:
         cancel_futures: bool = False,
     ) -> None:
         real_shutdown(executor, wait, cancel_futures=cancel_futures)
-        world = current_world()
-        if world is not None and executor in world.threads.pools:
-            pool = world.threads.pools[executor]
-            _shut_down(world.threads, pool, wait=wait, cancel=cancel_futures)
+        threads = current_threads.get()
+        if threads is not None and executor in threads.pools:
+            pool = threads.pools[executor]
+            _shut_down(threads, pool, wait=wait, cancel=cancel_futures)
 
     def start(thread: threading.Thread) -> None:
-        world = current_world()
-        if world is not None and type(thread).__module__.startswith("anyio._backends."):
-            vars(thread)["queue"] = _WorkerQueue(world.threads, thread)
+        threads = current_threads.get()
+        if threads is not None and type(thread).__module__.startswith("anyio._backends."):
+            sqlite_locks.install(patches)
+            vars(thread)["queue"] = _WorkerQueue(threads, thread)
         else:
             real_start(thread)
 
-    patches.put_inside(ThreadPoolExecutor, "submit", submit)
+    patches.put_inside(current_threads, ThreadPoolExecutor, "submit", submit)
     patches.put(ThreadPoolExecutor, "shutdown", shutdown)
     patches.put(threading.Thread, "start", start)

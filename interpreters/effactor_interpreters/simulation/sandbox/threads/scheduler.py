@@ -30,25 +30,30 @@ from typing import TYPE_CHECKING, Final
 
 from effactor.errors import Deadlock, EscapedEffect, Livelock
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
 from effactor_interpreters.simulation.events.timers import SOON
-from effactor_interpreters.simulation.sandbox import guard
-from effactor_interpreters.simulation.sandbox.threads import sqlite_locks
+from effactor_interpreters.simulation.internals.current import Current
+from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import (
     SimulatedPool,
     ThreadCall,
     ThreadWait,
 )
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
-from effactor_interpreters.simulation.sandbox.threads.locks import LockHolders
+from effactor_interpreters.simulation.sandbox.threads.lock_holders import LockHolders
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from concurrent.futures import Future
 
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+    from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 _BETWEEN_WAITS: Final = "thread switches other than at sleeps, locks, sockets and SQL statements"
 _WHILE_LOOP_WAITS: Final = "delays and faults while the event loop waits for a thread"
@@ -73,21 +78,41 @@ _MOMENT: Final = 1 / SECOND
 class SimulatedThreads:
     """The calls of one run.
 
+    Args:
+        step_within_step: Lets one of some events happen while the loop's thread waits.
+        timed_out: Learns that the timeout of a wait has expired.
+
     Attributes:
         calls: Those that have not ended, in the order of their submission.
         running: The one whose turn it is; None while the loop's thread runs.
-        caller: The path for which that one acts; else that of the scenario.
         pools: By executor, or by worker of anyio.
         locks: Who holds which lock.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        *,
+        clock: VirtualClock,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        scheduler: EventScheduler,
+        jitter: float,
+        step_within_step: Callable[[list[SimulatedEvent]], None],
+        timed_out: Callable[[], None],
+    ) -> None:
         self.calls: list[ThreadCall] = []
         self.running: ThreadCall | None = None
-        self.caller: str = SCENARIO
         self.pools: dict[object, SimulatedPool] = {}
         self.locks: LockHolders = LockHolders()
-        self._world = world
+        self._clock = clock
+        self._counters = counters
+        self._participants = participants
+        self._record = record
+        self._scheduler = scheduler
+        self._jitter = jitter
+        self._step_within_step = step_within_step
+        self._timed_out = timed_out
         self._optional_switches = 0
         self._waits_of_loop = 0
 
@@ -107,21 +132,18 @@ class SimulatedThreads:
             job: It raises nothing. The last thing that it gives to `send` is its result.
             is_lookup: Whether it only looks up a host name, which shares nothing with others.
         """
-        if self._world.has_ended:
+        if self._record.has_ended:
             return
-        world = self._world
-        caller = world.sender()
+        caller = self._participants.sender()
         if self.running is None:
-            owner = getattr(current_tasks.get(world.loop()), "effactor_owner", caller)
+            owner = getattr(self._participants.current_task(), "effactor_owner", caller)
         else:
             owner = self.running.owner
         if is_lookup:
             name = f"the name lookup of {short(caller)}"
         else:
             name = self._unused_name(caller)
-            world.options.left_out[_BETWEEN_WAITS] = None
-            # Only now, so that a campaign without threads does not pay for them.
-            sqlite_locks.install(guard.current_campaign().patches)
+            self._record.left_out[_BETWEEN_WAITS] = None
         call = ThreadCall(name, caller, owner, pool, job, future)
         self.calls.append(call)
         pool.calls.append(call)
@@ -146,11 +168,11 @@ class SimulatedThreads:
 
         def happen() -> None:
             call.event = None
-            self._world.used()  # Threads share variables, so the order of any two turns matters.
+            self._record.used()  # Threads share variables, so the order of any two turns matters.
             action()
 
         ways: dict[str, Job] = {f"{call.name} {words}": happen}
-        call.event = self._world.expect(call.caller, call.owner, ways, prompt=False)
+        call.event = self._scheduler.expect(call.caller, call.owner, ways, prompt=False)
 
     def _begin(self, call: ThreadCall) -> None:
         pool = call.pool
@@ -174,16 +196,16 @@ class SimulatedThreads:
 
     def _give_turn(self, call: ThreadCall, thread: LockstepThread) -> None:
         self.running = call
-        self.caller = call.caller
+        self._participants.thread_caller = call.caller
         try:
             thread.give_turn(partial(self._run_job, call))
         except EscapedEffect as error:
             # The loop's thread may be inside of the user's code, which could swallow the error.
-            self._world.escaped = self._world.escaped or error
+            self._record.escaped = self._record.escaped or error
             raise
         finally:
             self.running = None
-            self.caller = SCENARIO
+            self._participants.thread_caller = None
 
     def _run_job(self, call: ThreadCall) -> None:
         self.locks.own_threads.add(get_ident())
@@ -213,8 +235,19 @@ class SimulatedThreads:
             if can_continue and call.event is None:
                 self._expect(call, wait.describe_end(), partial(self._continue, call, call.thread))
             elif not can_continue and call.event is not None:
-                self._world.arrivals.remove(call.event)  # Another thread has taken the lock.
+                self._scheduler.arrivals.remove(call.event)  # Another thread has taken the lock.
                 call.event = None
+
+    def record_taker(self, lock: AnyLock) -> None:
+        """Learn that the current thread of the simulation takes a lock."""
+        if self.running is not None:
+            self.locks.record(lock, self.running)
+        elif self._participants.system is None:
+            self.locks.record(
+                lock, SCENARIO
+            )  # The garbage collector runs finalizers at any moment.
+        else:
+            self.locks.record(lock, self._participants.sender())
 
     def blocked(self) -> list[ThreadCall]:
         """List the calls that only somebody else can let continue."""
@@ -249,7 +282,7 @@ class SimulatedThreads:
                 call.timer.cancel()
                 call.timer = None
         # A `finally` may wait for a lock, which another thread releases as it is unwound too.
-        if self._world.has_ended and not (call.is_unwinding and wait.is_over()):
+        if self._record.has_ended and not (call.is_unwinding and wait.is_over()):
             call.is_unwinding = True
             raise RunEnded
         return wait.is_over()
@@ -258,16 +291,16 @@ class SimulatedThreads:
         def expire() -> None:
             wait.has_expired = True
             if not wait.is_sleep:  # Tests guard themselves with these timeouts as with asyncio's.
-                self._world.unheard.is_timeout_early = self._world.options.delayed > 0
+                self._timed_out()
 
         what = f"sleep of {seconds:g} s"
         if not wait.is_sleep:
             what = f"timeout of {seconds:g} s for {wait.what}"
-        timer = self._world.call_later(max(seconds, _MOMENT), expire, what)
+        timer = self._scheduler.call_later(max(seconds, _MOMENT), expire, what)
         timer.system = None  # A fault that stops a replica stops no thread.
         if wait.is_sleep:
             timer.is_work = True
-            jitter = self._world.conditions.jitter
+            jitter = self._jitter
             if jitter:
                 timer.latest += max(SOON, round(seconds * jitter * SECOND))
         return timer
@@ -277,7 +310,7 @@ class SimulatedThreads:
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
         if not self.calls:
-            self._world.skip(seconds)
+            self._clock.skip(seconds)
         elif seconds == 0 and self.running is not None:
             self.poll("time.sleep")
         else:
@@ -297,11 +330,11 @@ class SimulatedThreads:
     def let_others_run(self, what: str) -> None:
         """Offer a switch at a call that could block, although it need not wait now."""
         call = self.running
-        if call is None or call.wait is not None or self._world.has_ended:
+        if call is None or call.wait is not None or self._record.has_ended:
             return
         self._optional_switches += 1
         if self._optional_switches > _OPTIONAL_SWITCHES:
-            self._world.options.left_out[_BEYOND_LIMIT] = None
+            self._record.left_out[_BEYOND_LIMIT] = None
         else:
             self.wait(ThreadWait(what, lambda: True, is_optional=True))
 
@@ -309,31 +342,33 @@ class SimulatedThreads:
 
     def _block_loop(self, wait: ThreadWait) -> bool:
         """Run nothing but threads and their timers, until a wait of the loop's thread is over."""
-        world = self._world
         deadline = None
         if wait.timeout is not None:
-            deadline = world.nanoseconds + round(max(wait.timeout, _MOMENT) * SECOND)
+            deadline = self._clock.nanoseconds + round(max(wait.timeout, _MOMENT) * SECOND)
         if self.calls:
-            world.options.left_out[_WHILE_LOOP_WAITS] = None
+            self._record.left_out[_WHILE_LOOP_WAITS] = None
             self._waits_of_loop += 1
         while not wait.is_over():
-            if self.calls and max(world.steps, self._waits_of_loop) >= world.max_steps:
-                raise Livelock(world.max_steps, tuple(call.name for call in self.calls))
+            if (
+                self.calls
+                and max(self._counters.steps, self._waits_of_loop) >= self._counters.max_steps
+            ):
+                raise Livelock(self._counters.max_steps, tuple(call.name for call in self.calls))
             options = self._events_of_calls() or self._next_timers(wait, deadline)
             if options:
-                world.stepper.step_within_step(options)
+                self._step_within_step(options)
                 continue
             self._refuse_waits_for_network(wait)
             if deadline is None:
                 raise self._deadlock(wait)
-            world.skip(max(0, deadline - world.nanoseconds) / SECOND)
+            self._clock.skip(max(0, deadline - self._clock.nanoseconds) / SECOND)
             return False
         return True
 
     def _events_of_calls(self) -> list[SimulatedEvent]:
         self.offer_events()
         events = {call.event for call in self.calls}
-        return [event for event in self._world.arrivals if event in events]
+        return [event for event in self._scheduler.arrivals if event in events]
 
     def _next_timers(self, wait: ThreadWait, deadline: int | None) -> list[SimulatedEvent]:
         """List the timers of calls that are the first to fire, unless that is after *deadline*."""
@@ -352,14 +387,14 @@ class SimulatedThreads:
             return
         for call in self.calls:
             if call.wait is not None and call.wait.is_for_network:
-                raise guard.escape(
+                raise escape(
                     f"blocking the event loop for {wait.what}",
                     f"{call.name} waits for {call.wait.describe()}, and a network without the "
                     "loop cannot be simulated; wait in a thread, as with asyncio.to_thread",
                 )
 
     def _deadlock(self, wait: ThreadWait) -> Deadlock:
-        """Make the error for a wait that blocks the loop for ever, and note it in the world."""
+        """Make the error for a wait that blocks the loop for ever, and note it in the record."""
         holder = self.locks.holder_of(wait.lock)
         if isinstance(holder, ThreadCall):
             reason = f"held by {holder.name}; the event loop is blocked meanwhile"
@@ -369,12 +404,14 @@ class SimulatedThreads:
             reason = "the event loop is blocked meanwhile; await it instead"
         else:
             reason = "no other thread can end the wait; use the same class of asyncio instead"
-        sentences = [f"{self._world.sender()} waits at {wait.site} for {wait.what} ({reason})"]
+        sentences = [
+            f"{self._participants.sender()} waits at {wait.site} for {wait.what} ({reason})"
+        ]
         sentences += [
             f"{call.name} waits for {call.wait.describe()}" for call in self.calls if call.wait
         ]
         error = Deadlock(tuple(sentences), cycle=False)
-        self._world.escaped = self._world.escaped or error
+        self._record.escaped = self._record.escaped or error
         return error
 
     # ------------------------------------------------------------ the end
@@ -403,3 +440,6 @@ class SimulatedThreads:
                 with suppress(EscapedEffect):  # The run has its result already.
                     self._give_turn(call, call.thread)
         return has_unwound
+
+
+current_threads: Final = Current[SimulatedThreads]()

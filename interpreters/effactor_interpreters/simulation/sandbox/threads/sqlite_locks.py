@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.simulation.sandbox.patches import Patches, current_world
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
     PROBE_MILLISECONDS,
     DatabaseLocked,
@@ -24,9 +24,10 @@ from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
     waiting_for,
 )
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
+from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
 _REAL_EXIT: Final[Callable[..., object]] = vars(sqlite3.Connection)["__exit__"]
 
@@ -34,7 +35,7 @@ _FIRST_SLEEP: Final = 0.01
 """Seconds until the second attempt. Each further sleep is twice as long."""
 
 
-def _run(world: SimulatedWorld, connection: sqlite3.Connection, statement: Statement) -> object:
+def _run(threads: SimulatedThreads, connection: sqlite3.Connection, statement: Statement) -> object:
     """Run a statement, and let others run while the database is locked."""
     seconds_left = busy_timeout(connection) / 1000
     pause = _FIRST_SLEEP
@@ -42,7 +43,7 @@ def _run(world: SimulatedWorld, connection: sqlite3.Connection, statement: State
         with suppress(DatabaseLocked):
             return attempt(connection, statement)
         pause = min(pause, seconds_left)
-        world.threads.wait(ThreadWait("the lock of an SQLite database", lambda: False, pause))
+        threads.wait(ThreadWait("the lock of an SQLite database", lambda: False, pause))
         seconds_left -= pause
         pause *= 2
     with waiting_for(connection, 0):
@@ -53,24 +54,24 @@ def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object
     """Make what stands for a method of a cursor, or for `commit`."""
 
     def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
-        world = current_world()
-        if world is None or not world.threads.calls:
+        threads = current_threads.get()
+        if threads is None or not threads.calls:
             return real(target, *args)
         connection = target.connection if isinstance(target, sqlite3.Cursor) else target
         if name == "commit" and not connection.in_transaction:
             return real(target, *args)
-        if world.threads.running is None and busy_timeout(connection) <= PROBE_MILLISECONDS:
+        if threads.running is None and busy_timeout(connection) <= PROBE_MILLISECONDS:
             return real(target, *args)  # It is an attempt of aiosqlite, which waits by itself.
         # A pool that outlives runs sets up its connections, by pragmas, in the first run alone.
         is_pragma = bool(args) and str(args[0]).lstrip().upper().startswith("PRAGMA")
         if not is_pragma:
-            world.threads.let_others_run(f"sqlite3's {name}")
+            threads.let_others_run(f"sqlite3's {name}")
         if name == "executemany":
             args = tuple(map(_repeatable, args))
         statement: Statement = partial(real, target, *args)
         if name in {"executemany", "executescript"}:
             statement = unless_partly_done(connection, name, statement)
-        return _run(world, connection, statement)
+        return _run(threads, connection, statement)
 
     return method
 

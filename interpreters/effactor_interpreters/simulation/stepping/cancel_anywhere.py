@@ -22,12 +22,12 @@ from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
     short,
 )
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.stepping.simulated_world import current_world
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 
 def cancel_anywhere(task: asyncio.Task[Any]) -> None:
@@ -65,14 +65,14 @@ def cancel_anywhere(task: asyncio.Task[Any]) -> None:
     """
     if not isinstance(task, asyncio.Task):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"cancel_anywhere: task must come from create_task, got {quoted(task)}")
-    world = current_world()
+    world = current_world.get()
     if world is None or task.get_loop() is not world.loop():
         raise RuntimeError(
             "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
         )
     path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
-    key = world.numbered((path, "cancel"))
-    order, words = (-world.origin, world.number()), f"{short(path)} was cancelled"
+    key = world.counters.numbered((path, "cancel"))
+    order, words = (-world.counters.origin, world.counters.number()), f"{short(path)} was cancelled"
     event = Arrival(order, key, path, owner, words, task.cancel, is_prompt=False, ways=[])
     event.ways.append(event)
     if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING, NamedTuple
 from effactor_interpreters.runtime.state.cell import is_busy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    import asyncio
+    from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.events.in_flight import EventsInFlight
 
 
 class QuiescenceWait(NamedTuple):
@@ -27,19 +28,23 @@ class Quiescence:
         waits: The callbacks that have not been called yet.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self, under_way: EventsInFlight, systems: Sequence[System], loop: asyncio.AbstractEventLoop
+    ) -> None:
         self.waits: list[QuiescenceWait] = []
-        self._world = world
+        self._under_way = under_way
+        self._systems = systems
+        self._loop = loop
 
     @property
     def is_awaited(self) -> bool:
         """Whether somebody waits for it, as a system that shuts down does."""
-        return bool(self.waits) or any(system.closing for system in self._world.systems)
+        return bool(self.waits) or any(system.closing for system in self._systems)
 
     def wait(self, system: System, callback: Callable[[], None]) -> None:
         """Call back as soon as the system is quiescent: this is checked now and after each step."""
         self.waits.append(QuiescenceWait(system, callback))
-        self._world.loop().call_soon(self.check)
+        self._loop.call_soon(self.check)
 
     def check(self) -> None:
         """Call those back whose system is quiescent."""
@@ -49,4 +54,4 @@ class Quiescence:
                 wait.callback()
 
     def _is_busy(self, system: System) -> bool:
-        return self._world.under_way.is_any_to(system) or any(map(is_busy, system.cells.values()))
+        return self._under_way.is_any_to(system) or any(map(is_busy, system.cells.values()))

@@ -1,4 +1,4 @@
-"""Replace attributes of modules for a while, and find the simulated world that runs now.
+"""Replace attributes of modules for a while.
 
 After `from time import time` a module has a name of its own for the function, which a
 patch of `time.time` does not reach. So these names are looked for, in the modules of the
@@ -23,21 +23,21 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
-import threading
-from contextlib import contextmanager
 from functools import cache
 from itertools import count
 from pathlib import Path
 from types import FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Concatenate, Final, TypeVar
 from weakref import ref
 
 from typing_extensions import override
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Generator, Iterator
+    from collections.abc import Callable, Container, Iterator
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.current import Current
+
+T = TypeVar("T")
 
 added: Final[dict[int, int]] = {}
 """When each object was last added in this run, by its address. One for all, so copies agree."""
@@ -117,56 +117,6 @@ def _has_packages(folder: Path) -> bool:
     return any(folder.glob("*.dist-info"))  # whatever its name is, as after `pip --target`
 
 
-# Innermost last, and the thread that runs them. A list and no context variable: the
-# patched functions must be fast for code outside of simulations.
-_active: list[SimulatedWorld] = []
-_owner: list[int] = [0]
-
-
-def current_world() -> SimulatedWorld | None:
-    """Return the world that runs on this thread.
-
-    Returns:
-        The innermost one; None outside of simulations, and on other threads.
-    """
-    if _active and _owner[0] == threading.get_ident():
-        return _active[-1]
-    return None
-
-
-def latest_world() -> SimulatedWorld | None:
-    """Return the world that runs, on whatever thread."""
-    return _active[-1] if _active else None
-
-
-def is_suspended() -> bool:
-    """Tell whether the simulation runs in no thread."""
-    return not _owner[0]
-
-
-def enter(world: SimulatedWorld) -> int:
-    """Make a world the current one."""
-    _active.append(world)
-    outer, _owner[0] = _owner[0], threading.get_ident()
-    return outer
-
-
-def leave(outer: int) -> None:
-    """Make the world before it the current one again."""
-    _owner[0] = outer
-    _active.pop()
-
-
-@contextmanager
-def moved_to(thread: int | None) -> Generator[None]:
-    """Let the simulation run in the thread of that identity; with None, in no thread."""
-    outer, _owner[0] = _owner[0], thread or 0
-    try:
-        yield
-    finally:
-        _owner[0] = outer
-
-
 def _set_in_c_class(cls: type, name: str, value: object) -> None:
     """Do what `setattr` refuses to do for a class that is written in C."""
     (attributes,) = gc.get_referents(vars(cls))  # the dict behind the read-only view
@@ -203,12 +153,22 @@ class Patches:
         self._saved_of_c_classes.append((cls, name, vars(cls)[name]))
         _set_in_c_class(cls, name, method)
 
-    def put_inside(self, owner: Any, name: str, simulated: Callable[..., Any]) -> None:
-        """Replace a function, if it exists, within simulations; *simulated* gets the world, too."""
+    def put_inside(
+        self,
+        current: Current[T],
+        owner: Any,
+        name: str,
+        simulated: Callable[Concatenate[T, ...], Any],
+    ) -> None:
+        """Replace a function, if it exists, within simulations.
+
+        Args:
+            current: The part of the running simulation that *simulated* gets as its first argument.
+        """
 
         def call(*args: Any, **kwargs: Any) -> Any:
-            world = current_world()
-            return real(*args, **kwargs) if world is None else simulated(world, *args, **kwargs)
+            part = current.get()
+            return real(*args, **kwargs) if part is None else simulated(part, *args, **kwargs)
 
         real: Any = getattr(owner, name, None)
         if isinstance(owner, type) and owner.__flags__ & _IMMUTABLE:

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import (
     Arrival,
@@ -30,49 +29,31 @@ from effactor_interpreters.simulation.events.events import (
 )
 from effactor_interpreters.simulation.events.timers import MOST_OFFERED, SOON, TimerReach
 from effactor_interpreters.simulation.events.wake_ups import CROWDED, LATE, WakeUp
-from effactor_interpreters.simulation.sandbox.guard import waits_at
+from effactor_interpreters.simulation.sandbox.call_sites import waits_at
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.choices.script import Tape
     from effactor_interpreters.simulation.events.events import Key
+    from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+    from effactor_interpreters.simulation.events.timers import SimulatedTimers
+    from effactor_interpreters.simulation.events.wake_ups import WakeUps
     from effactor_interpreters.simulation.faults.events import FaultEvent
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.faults.injection import FaultInjector
+    from effactor_interpreters.simulation.faults.replicas import Replicas
+    from effactor_interpreters.simulation.stepping.rounds import RoundCounter
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 
 _HELD: Final = 3 * LATE
 """So many steps overtake a packet or request that is late: a round trip takes about five."""
 
 _SETTLING: Final = "delays while the run settles"
-
-
-class ObservedRunQueue(deque[Any]):
-    """Cells and fibers that are ready; tells the world of the fiber that it hands out."""
-
-    def __init__(self, world: SimulatedWorld) -> None:
-        super().__init__()
-        self._world = world
-
-    @override
-    def append(self, item: Any, /) -> None:
-        """Put in one that is ready; after the tasks that are, if it has run for too long."""
-        world = self._world
-        if world.is_out_of_fuel:
-            world.is_out_of_fuel = False
-            world.loop().call_soon(item.owner.system.make_ready, item)
-        else:
-            super().append(item)
-
-    @override
-    def popleft(self) -> Any:
-        """Take the next one."""
-        world = self._world
-        item = super().popleft()
-        world.fiber = item if isinstance(item, Fiber) else None
-        if world.footprints is not None:
-            world.footprints.ran(item)
-        return item
 
 
 class BusyMailbox(deque[Any]):
@@ -142,27 +123,52 @@ class Options:
         cancellable: The tasks of `cancel_anywhere`, by the event that cancels each.
         moments: How often such an event was offered.
         horizon: The same in the first run of the exploration; 0 if that is not known.
+        injector: Decides about faults; None while there are none.
         until: Virtual time, in nanoseconds, after which no timer may fire.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        *,
+        conditions: Conditions,
+        tape: Tape,
+        clock: VirtualClock,
+        counters: Counters,
+        record: RunRecord,
+        timers: SimulatedTimers,
+        wake_ups: WakeUps,
+        under_way: EventsInFlight,
+        rounds: RoundCounter,
+        replicas: Replicas,
+        arrivals: list[Arrival],
+    ) -> None:
         self.deviations: list[Departure] = []
         self.delayed: int = 0
         self.has_reordered: bool = False
         self.has_competing_tasks: bool = False
-        self.reach: TimerReach = TimerReach(world.timers)
-        self.left_out: dict[str, None] = {}
+        self.reach: TimerReach = TimerReach(timers)
+        self.left_out: dict[str, None] = record.left_out
+        self.injector: FaultInjector | None = None
         self.until: int = sys.maxsize
         self.cancellable: dict[SimulatedEvent, Any] = {}
         self.moments: int = 0
         self.horizon: int = 0
-        self._world = world
+        self._tape = tape
+        self._clock = clock
+        self._counters = counters
+        self._record = record
+        self._timers = timers
+        self._wake_ups = wake_ups
+        self._under_way = under_way
+        self._rounds = rounds
+        self._replicas = replicas
+        self._arrivals = arrivals
         self._late: dict[Key, int] = {}  # by how many nanoseconds
         self._has_late = False  # whether a sleep comes last
         self._has_late_arrival = False
         self._released_at: dict[Key, int] = {}  # the step of each event that was held back
-        self._exact = world.conditions.order == "asyncio"
-        self._max_delay = round(min(world.conditions.max_delay * SECOND, sys.float_info.max))
+        self._exact = conditions.order == "asyncio"
+        self._max_delay = round(min(conditions.max_delay * SECOND, sys.float_info.max))
         self._turn_ends = 0  # with the event of this number
         self._has_polled = False  # whether the next turn has looked for packets already
 
@@ -188,34 +194,33 @@ class Options:
         default = departure.default
         if not isinstance(default, Arrival | WakeUp) or not default.late_until:
             return 0
-        return self._released_at.get(default.key, self._world.steps) - departure.at
+        return self._released_at.get(default.key, self._counters.steps) - departure.at
 
     def now(self, *, timers: bool = True) -> list[SimulatedEvent]:
         """List what may happen next, in the default order."""
-        world = self._world
-        is_fair = world.rounds.is_fair
+        is_fair = self._rounds.is_fair
         if is_fair and self._max_delay and _SETTLING not in self.left_out:
-            reach = world.nanoseconds + self._max_delay - self.delayed
-            due = world.timers.due()
-            if due and due[0].when <= reach and len(world.pending()) > 1:
+            reach = self._clock.nanoseconds + self._max_delay - self.delayed
+            due = self._timers.due()
+            if due and due[0].when <= reach and len(self.pending()) > 1:
                 self.left_out[_SETTLING] = None
-        faults = None if world.injector is None else world.injector.state
-        ready = world.under_way.ready(None if faults is None else faults.holds_envelopes)
-        wake_ups = world.wake_ups
+        faults = None if self.injector is None else self.injector.state
+        ready = self._under_way.ready(None if faults is None else faults.holds_envelopes)
+        wake_ups = self._wake_ups
         if wake_ups.ready:
-            ready = wake_ups.among(ready, world)
-        if world.replicas.stopped:
-            ready = [event for event in ready if not world.replicas.keeps_back(event)]
+            ready = wake_ups.among(ready, self._counters.steps)
+        if self._replicas.stopped:
+            ready = [event for event in ready if not self._replicas.keeps_back(event)]
         late: list[SimulatedEvent] = []
         if faults is not None:
             ready, late = faults.sift(ready)
             timers = timers and not (is_fair and (ready or late))
-        if not (self._exact or world.arrivals):  # the usual case
-            if timers and world.timers.queue:
+        if not (self._exact or self._arrivals):  # the usual case
+            if timers and self._timers.queue:
                 ready += self._firings(busy=bool(ready), early=bool(ready or late))
             return ready + late
         first = next((event for event in ready if type(event) is WakeUp), None)
-        if first is not None and first.late_until > world.steps:
+        if first is not None and first.late_until > self._counters.steps:
             first = None  # the loop does not wait for it
         between_turns = first is None or first.order[1] > self._turn_ends
         if self._exact and not between_turns:
@@ -231,21 +236,21 @@ class Options:
         between_turns: bool,
     ) -> list[SimulatedEvent]:
         """Add packets, threads and timers, where a live loop would notice them."""
-        world, now = self._world, self._world.nanoseconds
+        now = self._clock.nanoseconds
         has_polled = self._has_polled and bool(ready)
-        arrivals = [each for each in world.arrivals if not (has_polled and each.is_prompt)]
+        arrivals = [each for each in self._arrivals if not (has_polled and each.is_prompt)]
         first: list[SimulatedEvent] = [
             each for each in arrivals if each.is_prompt and between_turns
         ]
         last: list[SimulatedEvent] = [each for each in arrivals if each not in first]
-        if self._has_late_arrival or world.wake_ups.has_late:
+        if self._has_late_arrival or self._wake_ups.has_late:
             ready, last = self._overtaken_last(ready, last)
         if self._max_delay:
             late += [way for arrival in arrivals for way in arrival.ways[1:]]
         elif first and self._exact:
             return first + last
-        if timers and world.timers.queue:
-            busy = bool(ready or world.arrivals)
+        if timers and self._timers.queue:
+            busy = bool(ready or self._arrivals)
             for firing in self._firings(busy=busy, early=busy or bool(late)):
                 timer = firing.timer
                 is_due = self._exact and timer.when <= now and not self._comes_last(firing)
@@ -263,7 +268,7 @@ class Options:
         Returns:
             What is left of *ready*, and what comes after that.
         """
-        steps = self._world.steps
+        steps = self._counters.steps
         held = [
             event
             for event in (*ready, *arrivals)
@@ -282,17 +287,19 @@ class Options:
             busy: Whether something other than a timer is due now.
             early: The same, or something is due that a fault has made slow.
         """
-        world, now = self._world, self._world.nanoseconds
-        beats = self._max_delay > 0 and not world.rounds.is_fair
+        now = self._clock.nanoseconds
+        beats = self._max_delay > 0 and not self._rounds.is_fair
         until, left = self.until, self._max_delay - self.delayed if beats else 0
-        if early and world.wake_ups.ready:
-            until = min(until, max(now, world.wake_ups.ready[0].since + SOON))
+        if early and self._wake_ups.ready:
+            until = min(until, max(now, self._wake_ups.ready[0].since + SOON))
         if busy:
-            first = world.timers.queue[0]
+            first = self._timers.queue[0]
             is_far = (first.when > until or first.when > now + left) and not first.cancelled
             if is_far or not (beats or self._exact):
                 return []
-        due = world.timers.due(() if world.injector is None else world.paused, beats=beats)
+        due = self._timers.due(
+            () if self.injector is None else self.injector.state.paused, beats=beats
+        )
         if not due:
             return []
         start = now if busy else max(now, due[0].when)
@@ -312,7 +319,14 @@ class Options:
         return sorted(found, key=self._comes_last) if self._has_late else found
 
     def _comes_last(self, firing: Firing) -> bool:
-        return firing.timer.late_until > self._world.steps
+        return firing.timer.late_until > self._counters.steps
+
+    def pending(self) -> list[SimulatedEvent]:
+        """List all that may still happen, now or later."""
+        timers = [Firing(timer) for timer in self._timers.pending()]
+        ways = [way for arrival in self._arrivals for way in arrival.ways]
+        outside = [*ways, *self.cancellations()]
+        return [*self._wake_ups.ready, *self._under_way.pending(), *outside, *timers]
 
     def cancellations(self) -> list[SimulatedEvent]:
         """List the events of `cancel_anywhere` whose task has not ended."""
@@ -326,53 +340,54 @@ class Options:
         Returns:
             The event; None if a fault has happened instead, as a step by itself.
         """
-        world, tape = self._world, self._world.tape
+        tape = self._tape
         faults: list[FaultEvent] = []
-        if world.injector is not None and not within_step:
-            if world.injector.due(options):
+        if self.injector is not None and not within_step:
+            if self.injector.due(options):
                 return None
-            faults = world.injector.offers(options)
+            faults = self.injector.offers(options)
         if self.cancellable and not within_step:
             options += (cancellations := self.cancellations())
             self.moments += len(cancellations)
         index = tape.choose(options, faults) if len(options) > 1 or faults or tape.sees_all else 0
         if index >= len(options):
-            world.injector_made.take(faults[index - len(options)])
+            assert self.injector is not None
+            self.injector.take(faults[index - len(options)])
             return None
         event = options[index]
         if index:
             passed = [] if event in self.cancellable else options[:index]
-            place = tape.position - 1, index, world.steps
+            place = tape.position - 1, index, self._counters.steps
             self.deviations.append(
-                Departure(world.record.next_number, event, options[0], passed, *place)
+                Departure(self._record.next_number, event, options[0], passed, *place)
             )
             if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
                 event.subject += f" {waits_at(self.cancellable.pop(event))}"
-                world.arrivals.append(event)
+                self._arrivals.append(event)
                 return event
             self._hold_back(passed, event)
         if type(event) is Arrival and event.ways[0].late_until:
-            self._released_at[event.ways[0].key] = world.steps
+            self._released_at[event.ways[0].key] = self._counters.steps
         if type(event) is WakeUp:
             if event.late_until:
-                self._released_at[event.key] = world.steps
+                self._released_at[event.key] = self._counters.steps
             self.has_competing_tasks |= len(options) > 1
-            self.has_reordered |= event is not world.wake_ups.ready[0]
+            self.has_reordered |= event is not self._wake_ups.ready[0]
             if event.order[1] > self._turn_ends:
-                self._turn_ends, self._has_polled = world.events, False
+                self._turn_ends, self._has_polled = self._counters.events, False
         elif type(event) is Firing:
             self._fires(event, options)
-        elif world.timers.queue:
-            self.reach.note(world.nanoseconds - self.delayed)
+        elif self._timers.queue:
+            self.reach.note(self._clock.nanoseconds - self.delayed)
         return event
 
     def _hold_back(self, overtaken: list[SimulatedEvent], chosen: SimulatedEvent) -> None:
         """Let events come last from now on, as far as they may be late."""
-        steps = self._world.steps
+        steps = self._counters.steps
         for event in overtaken:
             if type(event) is WakeUp and not self._exact:
                 event.late_until = steps + LATE
-                self._world.wake_ups.has_late = True
+                self._wake_ups.has_late = True
             elif type(event) is Firing and self._max_delay:
                 timer = event.timer
                 if timer.is_work and not timer.late_until:
@@ -387,17 +402,17 @@ class Options:
 
     def _fires(self, firing: Firing, options: list[SimulatedEvent]) -> None:
         """Note what a timer that fires has made late."""
-        world, timer = self._world, firing.timer
-        self.has_reordered |= bool(world.wake_ups.ready)
+        timer = firing.timer
+        self.has_reordered |= bool(self._wake_ups.ready)
         self._has_polled = self._exact
         self.delayed += firing.delay
         if timer.is_work:
-            self.reach.note(max(timer.when, world.nanoseconds) - self.delayed)
+            self.reach.note(max(timer.when, self._clock.nanoseconds) - self.delayed)
         elif firing.is_early:
             self.reach.needed[timer] = 0
         else:
             self.reach.needed.pop(timer, None)  # it says nothing of others with its name
         for other in options if firing.delay else ():
-            due = max(world.nanoseconds, other.timer.when if type(other) is Firing else 0)
+            due = max(self._clock.nanoseconds, other.timer.when if type(other) is Firing else 0)
             if due < timer.when:
                 self._late[other.key] = self._late.get(other.key, 0) + timer.when - due

@@ -11,8 +11,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.events.timers import SimulatedTimer
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from collections.abc import Container
+
+    from effactor_interpreters.simulation.events.timers import SimulatedTimer, SimulatedTimers
+    from effactor_interpreters.simulation.world.counters import Counters
 
 
 STEADY: Final = 5
@@ -28,10 +30,6 @@ _BEATS: Final = 200
 class RoundCounter:
     """Counts the rounds since something began.
 
-    Args:
-        ending: Whether all that is left is to settle. Then no message waits for ever: timers
-            come before messages in the first rounds alone.
-
     Attributes:
         passed: How many rounds are over.
         steady: In how many of them, without a break up to now, only timers have fired that
@@ -41,15 +39,26 @@ class RoundCounter:
         rested: The step before which no message was under way the last time.
     """
 
-    def __init__(self, world: SimulatedWorld, *, ending: bool = False) -> None:
+    def __init__(self, counters: Counters, timers: SimulatedTimers, paused: Container[str]) -> None:
+        self._counters = counters
+        self._timers = timers
+        self._paused = paused
+        self.begin()
+
+    def begin(self, *, ending: bool = False) -> None:
+        """Count from zero.
+
+        Args:
+            ending: Whether all that is left is to settle. Then no message waits for ever: timers
+                come before messages in the first rounds alone.
+        """
         self.passed: int = 0
         self.steady: int = 0
         self.is_fair: bool = False
         self.is_cut: bool = False
-        self.rested: int = world.steps
-        self._world = world
+        self.rested: int = self._counters.steps
         self._ending = ending
-        self._left: list[SimulatedTimer] = world.timers.pending()  # of those that it began with
+        self._left: list[SimulatedTimer] = self._timers.pending()  # of those that it began with
         self._fired = 0
         self._others = False
         self._early = 0
@@ -60,7 +69,7 @@ class RoundCounter:
             self._early += 1
             self.is_fair = self._ending and (self.is_fair or self._early >= _EARLY)
         else:
-            self.rested = self._world.steps
+            self.rested = self._counters.steps
             self._count()
         self._fired += 1
         self._others = self._others or not timer.recurs
@@ -68,7 +77,7 @@ class RoundCounter:
     def _count(self) -> None:
         """Begin another round if this one is over."""
         left = self._left
-        while left and (left[-1].cancelled or left[-1].source in self._world.paused):
+        while left and (left[-1].cancelled or left[-1].source in self._paused):
             left.pop()
         if left and self._fired < _BEATS:
             return
@@ -77,4 +86,4 @@ class RoundCounter:
         self.steady = 0 if self._others else self.steady + 1
         self.is_fair = self._ending and (self.is_fair or self.steady > 0)
         self._fired, self._others = 0, False
-        self._left = self._world.timers.pending()
+        self._left = self._timers.pending()

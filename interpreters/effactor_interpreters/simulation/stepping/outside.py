@@ -1,4 +1,4 @@
-"""What stands for the outside in a simulation: random numbers, `free_call`, the store and hosts.
+"""What stands for the outside in a simulation: `free_call`, the store and hosts.
 
 Two functions of `free_call` may well use one database, or one variable behind the fakes of a
 scenario. So the order of any two calls may matter, and all count as accesses to one object.
@@ -14,8 +14,7 @@ import math
 from collections.abc import Callable, Coroutine, Generator
 from functools import partial
 from inspect import isawaitable, iscoroutine
-from random import Random
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from typing_extensions import override
 
@@ -26,80 +25,80 @@ from effactor_interpreters.hosts.engine_interface import LinkPacket
 from effactor_interpreters.hosts.packets import copy_of
 from effactor_interpreters.runtime.lifecycle.crashes import crash
 from effactor_interpreters.simulation.faults.events import OUTSIDE_CALLS
-from effactor_interpreters.simulation.footprints.footprint import OUTSIDE, RANDOM
+from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 if TYPE_CHECKING:
     from sqlite3 import Connection
 
     from effactor_interpreters.hosts.pickling import ClassTable
+    from effactor_interpreters.simulation.faults.crashes import Crashes
+    from effactor_interpreters.simulation.faults.injection import FaultInjector
     from effactor_interpreters.simulation.footprints.recorder import Footprints
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 _Packets: TypeAlias = "asyncio.Queue[LinkPacket | None]"
 
 
-class Randomness:
-    """Generators for programs, for handlers and for names: none disturbs another.
-
-    Args:
-        footprints: Records each draw; None if not needed.
+class OutsideCalls:
+    """The calls of `free_call` and of `buggify`.
 
     Attributes:
-        drawn_from_module: Whether the functions of the module `random` were used.
+        answers: What is returned or called in place of functions of `free_call`, by function.
+        injector: Decides about faults; None while there are none.
     """
 
-    def __init__(self, seed: int, footprints: Footprints | None) -> None:
-        self.drawn_from_module: bool = False
-        self._seed = seed
+    def __init__(
+        self, participants: Participants, record: RunRecord, footprints: Footprints | None
+    ) -> None:
+        self.answers: dict[Any, Any] = {}
+        self.injector: FaultInjector | None = None
+        self._participants = participants
+        self._record = record
         self._footprints = footprints
-        self._generators: dict[str, Random] = {}
 
-    @property
-    def was_drawn(self) -> bool:
-        """Whether anything was drawn that a program or a handler has seen."""
-        return self.drawn_from_module or not self._generators.keys() <= {"identities"}
+    def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+        """Call a function for `free_call`, or what the scenario has put in its place.
 
-    def generator(self, name: Literal["program", "entropy", "identities"]) -> Random:
-        """Return that of `free_random` and the like, of the operating system, or of names."""
-        if self._footprints is not None:
-            self._footprints.write(RANDOM)
-        if name not in self._generators:
-            self._generators[name] = Random(f"{self._seed}:{name}")
-        return self._generators[name]
+        Returns:
+            What it returned; a coroutine is to be awaited.
+        """
+        keys = answer_keys(function) if self.answers else ()
+        given = self.answers.items()
+        answered = next((each for key in keys for each in given if each[0] == key), None)
+        answer = function if answered is None else answered[1]
+        if callable(answer):
+            self._record.used()
+        outcome = None
+        if answered is not None and self.injector is not None:
+            outcome = self.injector.call("external", called(function), OUTCOMES)
+        run = partial(_answered, answer, args, kwargs)
+        came = run() if outcome is None else self._faulty(called(function), outcome, run)
+        if self._footprints is not None and iscoroutine(came):
+            return OutsideCoroutine(came, self._footprints)
+        return came
 
+    def _faulty(self, name: str, outcome: str, run: Callable[[], Any]) -> Any:
+        sender = self._participants.sender()
+        self._record.note("fault", sender, sender, f"{name} {OUTSIDE_CALLS[outcome]}")
+        if outcome == "error":
+            raise ConnectionError(f"the call of {name} failed (a simulated fault)")
+        did = "did not run" if outcome == "timeout" else "did run"
+        msg = f"the call of {name} timed out (a simulated fault; the function {did})"
+        if outcome == "maybe" and isawaitable(lost := run()):
+            return _losing(lost, msg)
+        raise TimeoutError(msg)
 
-def call(world: SimulatedWorld, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
-    """Call a function for `free_call`, or what the scenario has put in its place.
-
-    Returns:
-        What it returned; a coroutine is to be awaited.
-    """
-    keys, given = answer_keys(function) if world.answers else (), world.answers.items()
-    answered = next((each for key in keys for each in given if each[0] == key), None)
-    answer = function if answered is None else answered[1]
-    if callable(answer):
-        world.used()
-    outcome = None
-    if answered is not None and world.injector is not None:
-        outcome = world.injector.call("external", called(function), OUTCOMES)
-    run = partial(_answered, answer, args, kwargs)
-    came = run() if outcome is None else _faulty(world, called(function), outcome, run)
-    if world.footprints is not None and iscoroutine(came):
-        return OutsideCoroutine(came, world.footprints)
-    return came
-
-
-def _faulty(world: SimulatedWorld, name: str, outcome: str, run: Callable[[], Any]) -> Any:
-    sender = world.sender()
-    world.note("fault", sender, sender, f"{name} {OUTSIDE_CALLS[outcome]}")
-    if outcome == "error":
-        raise ConnectionError(f"the call of {name} failed (a simulated fault)")
-    did = "did not run" if outcome == "timeout" else "did run"
-    msg = f"the call of {name} timed out (a simulated fault; the function {did})"
-    if outcome == "maybe" and isawaitable(lost := run()):
-        return _losing(lost, msg)
-    raise TimeoutError(msg)
+    def buggify(self, site: str) -> bool:
+        """Decide what `buggify` returns for this site."""
+        injector = self.injector
+        if injector is None or injector.call("buggify", site, ("true",)) is None:
+            return False
+        sender = self._participants.sender()
+        self._record.note("fault", sender, sender, f"{site} was switched on")
+        return True
 
 
 def _answered(answer: Any, args: Any, kwargs: Any) -> Any:
@@ -196,14 +195,14 @@ class LoopPipe:
 class SimulatedHost(LoopPipe):
     """A `RunningHost` on the simulated loop."""
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(self, loop: SimulatedLoop, crashes: Crashes) -> None:
         from effactor_interpreters.hosts.host import HostSystem
 
         super().__init__(asyncio.Queue(), asyncio.Queue(), {})
-        self._world = world
+        self._crashes = crashes
         self._system = HostSystem()
         other_end = LoopPipe(self._outward, self._inward, self.classes)
-        self._task = world.loop().create_task(self._system.serve(other_end), name="host")
+        self._task = loop.create_task(self._system.serve(other_end), name="host")
 
     def close(self) -> None:
         """End the host. It has no process, and so no exit hooks."""
@@ -217,18 +216,8 @@ class SimulatedHost(LoopPipe):
         self._outward.put_nowait(None)
         self._inward.put_nowait(None)
         for cell in [cell for cell in self._system.cells.values() if cell.parent is None]:
-            self._world.crashes.parked += crash(cell)
+            self._crashes.parked += crash(cell)
 
     async def wait(self) -> str:
         """Say how the host has ended."""
         return "was killed"
-
-
-def buggify_in(world: SimulatedWorld, site: str) -> bool:
-    """Decide what `buggify` returns for this site."""
-    injector = world.injector
-    if injector is None or injector.call("buggify", site, ("true",)) is None:
-        return False
-    sender = world.sender()
-    world.note("fault", sender, sender, f"{site} was switched on")
-    return True

@@ -8,7 +8,6 @@ holds, such as permits, is what it would still give back at its end, and that is
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
@@ -25,7 +24,7 @@ from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item
 from effactor_interpreters.runtime.state.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
-from effactor_interpreters.simulation.sandbox.asyncio_internals import (
+from effactor_interpreters.simulation.internals.asyncio_internals import (
     awaited_by,
     gathered_by,
     shielded_by,
@@ -107,45 +106,6 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
         several: Any = value if type(value) in {set, list, tuple} else (value,)
         found += [each for each in several if isinstance(each, SimulatedTask)]
     return [task for task in found if hasattr(task, "effactor_path") and not task.done()]
-
-
-DURABLE_RUN: Final = "/run "
-"""How the name of a durable step begins; the id of its run follows."""
-
-
-class Clients:
-    """Gives tasks and the steps of durable runs names that people can read.
-
-    Tokens know each by its path, which therefore stays.
-
-    Attributes:
-        names: Paths for people such as `/pay#1`, by path.
-        durable_steps: The paths of the programs that perform the steps of durable runs.
-    """
-
-    def __init__(self) -> None:
-        self.names: dict[str, str] = {}
-        self.durable_steps: set[str] = set()
-        self._counts: Counter[str] = Counter()
-
-    def name_step(self, path: str, key: str) -> None:
-        """Name a step of a durable run after the run, with whose id its key begins."""
-        if path not in self.durable_steps:
-            self.durable_steps.add(path)
-            self.names[path] = DURABLE_RUN + key.rsplit("/", 2)[0]
-
-    def call(self, path: str, name: str) -> str:
-        """Give a path a name for people; return it with its number."""
-        function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`
-        name = function if function.isidentifier() else name.replace("/", "|")
-        self._counts[name] += 1
-        numbered = f"{name}#{self._counts[name]}"
-        self.names[path] = f"/{numbered}"
-        return numbered
-
-    def name(self, path: str) -> str:
-        """Return the name for people, without a slash."""
-        return self.names.get(path, path)[1:]
 
 
 _SHOWN: Final = 3

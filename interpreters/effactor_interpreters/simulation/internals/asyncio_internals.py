@@ -40,15 +40,15 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from typing_extensions import override
 
 from effactor_interpreters.runtime.turns.current_task import current_tasks, supported
-from effactor_interpreters.simulation.sandbox.patches import current_world, moved_to
+from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from contextvars import Context
     from importlib.abc import InspectLoader
+    from selectors import BaseSelector
 
-    from effactor_interpreters.simulation.sandbox.patches import Patches
-    from effactor_interpreters.simulation.sandbox.sockets import Network
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 
 # ---------------------------------------------------------------- the check
@@ -363,27 +363,29 @@ def shielded_by(future: object) -> list[object]:
 class _Locked:
     """Stands for the attribute of a lock that says whether it is locked, and notes who holds it."""
 
+    def __init__(self, note_holder: Callable[[asyncio.Lock], None]) -> None:
+        self._note_holder = note_holder
+
     def __get__(self, lock: asyncio.Lock, _owner: object = None) -> bool:
         return cast("bool", vars(lock)["_locked"])
 
     def __set__(self, lock: Any, is_locked: bool) -> None:  # noqa: FBT001
         vars(lock)["_locked"] = is_locked
-        world = current_world()
-        if is_locked and world is not None:
-            lock.effactor_holder = world.sender()
+        if is_locked:
+            self._note_holder(lock)
 
 
-def patch_locks(patches: Patches) -> None:
+def patch_locks(patches: Patches, note_holder: Callable[[asyncio.Lock], None]) -> None:
     """Note who holds a lock, and let each run use a global lock or queue, whatever loop it had."""
     mixin = resolve_name("asyncio.mixins:_LoopBoundMixin")
     bind_to_loop = mixin._get_loop
 
     def get_loop(self: Any) -> object:
-        if current_world() is None:
+        if not is_simulated():
             return bind_to_loop(self)
         return asyncio.get_running_loop()
 
-    patches.put(asyncio.Lock, "_locked", _Locked())
+    patches.put(asyncio.Lock, "_locked", _Locked(note_holder))
     patches.put(mixin, "_get_loop", get_loop)
 
 
@@ -416,7 +418,7 @@ class OpenLoop(asyncio.SelectorEventLoop):
     # `os.sendfile` needs a real socket.
     _sock_sendfile_native = vars(asyncio.BaseEventLoop).get("_sock_sendfile_fallback")
 
-    def open_network(self) -> Network:
+    def open_network(self) -> BaseSelector:
         """Return what serves as the selector."""
         raise NotImplementedError
 

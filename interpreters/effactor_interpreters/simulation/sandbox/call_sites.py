@@ -1,0 +1,60 @@
+"""Find the line of the user's code at which something is called, waits or has failed."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import traceback
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from effactor_interpreters.fibers.source_lines import (
+    OWN_FOLDERS,
+    frames_of,
+    is_machinery,
+    is_users,
+    line_of,
+)
+
+
+def call_site() -> str:
+    """Find the innermost line of the user's code that is being executed.
+
+    Returns:
+        File and line, such as `shop.py:41`; of an installed library if it runs by itself.
+    """
+    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    library: FrameType | None = None
+    while frame.f_back is not None:
+        file = frame.f_code.co_filename
+        if is_users(file):
+            return line_of(frame)
+        if library is None:
+            library = None if is_machinery(file) else frame
+        elif file.startswith(OWN_FOLDERS):
+            break  # the frames before only started the simulation
+        frame = frame.f_back
+    return line_of(library or frame)
+
+
+def waits_at(task: asyncio.Task[Any]) -> str:
+    """Say where a task waits: the innermost line of the user's code, or else the outermost."""
+    frames = list(frames_of(task.get_coro()))
+    own = [frame for frame in frames if is_users(frame.f_code.co_filename)] or frames[:1]
+    is_new = not own or own[-1].f_lineno == own[-1].f_code.co_firstlineno
+    return "at its start" if is_new else f"at {line_of(own[-1])}"
+
+
+def place(error: BaseException) -> str:
+    """Say in which line of the user's code an exception was raised.
+
+    Returns:
+        File, line and its text; empty if no line of the user's had a part in it.
+    """
+    frames = traceback.extract_tb(error.__traceback__)[::-1]
+    others = [frame for frame in frames if not is_machinery(frame.filename)]
+    own = [frame for frame in others if is_users(frame.filename)]
+    for frame in own or others:
+        return f"{Path(frame.filename).name}:{frame.lineno}: {frame.line}"
+    return ""

@@ -1,0 +1,682 @@
+"""`SimulatedWorld`: the runtime's `World` on virtual time, one chosen event at a time.
+
+The runtime is the same as live: it asks its `World` for time, randomness and delivery, and this one
+turns each message, reply, timer, start of a program and wake-up of a task into an event. The world
+makes the parts that do the work, and gives each the others that it uses. No part knows the world:
+`delivery` and `scheduler` make events, `stepper` lets them happen, and `record` remembers them.
+
+Invariants:
+
+* A run is determined by its seed and its tape. Nothing may depend on addresses, on the order of a
+  set, or on a real clock.
+* Whatever a step uses that another step may use too is told to `footprints`, or `dpor` misses
+  orders.
+* Handlers may swallow exceptions, so what must fail the run is also kept in the record.
+* After `end`, nothing is sent, set or recorded: coroutines that are closed still run `finally`.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+import sys
+import threading
+from concurrent.futures import Executor, Future
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from effactor._quoting import quoted
+from effactor.faults._fault import Kind
+from effactor.traces._record import TraceRecord, brief
+from effactor_interpreters.fibers.exception_notes import reported
+from effactor_interpreters.fibers.outcomes import FATAL
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread, outside_threads
+from effactor_interpreters.runtime.lifecycle.abandon import abandon
+from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.system_names import SystemNames
+from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.simulation.events.events import (
+    SimulatedEvent,
+)
+from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+from effactor_interpreters.simulation.events.quiescence import Quiescence
+from effactor_interpreters.simulation.events.timers import SimulatedTimer, SimulatedTimers
+from effactor_interpreters.simulation.events.wake_ups import WakeUps
+from effactor_interpreters.simulation.faults.actions import FaultActions
+from effactor_interpreters.simulation.faults.budget import FaultBudget
+from effactor_interpreters.simulation.faults.crashes import Crashes
+from effactor_interpreters.simulation.faults.events import FaultHistory, FaultState
+from effactor_interpreters.simulation.faults.injection import FaultInjector
+from effactor_interpreters.simulation.faults.offers import FaultOffers
+from effactor_interpreters.simulation.faults.replicas import Replicas
+from effactor_interpreters.simulation.footprints.footprint import process
+from effactor_interpreters.simulation.footprints.tracked_collections import (
+    TrackedCells,
+    TrackedDeadLetters,
+    TrackedRoutes,
+)
+from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
+from effactor_interpreters.simulation.internals.current import Current, move_to
+from effactor_interpreters.simulation.sandbox import time_and_random
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.loop import (
+    SimulatedFuture,
+    SimulatedLoop,
+    current_loop,
+)
+from effactor_interpreters.simulation.sandbox.sockets import Network, network_opener
+from effactor_interpreters.simulation.sandbox.threads.scheduler import (
+    SimulatedThreads,
+    current_threads,
+)
+from effactor_interpreters.simulation.servers.connections import (
+    OpenConnections,
+    current_connections,
+)
+from effactor_interpreters.simulation.stepping.next_events import BusyMailbox, Options
+from effactor_interpreters.simulation.stepping.outside import (
+    OutsideCalls,
+    SimulatedDatabase,
+    SimulatedHost,
+)
+from effactor_interpreters.simulation.stepping.rounds import RoundCounter
+from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper
+from effactor_interpreters.simulation.stepping.wait_graph import cause_in
+from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
+from effactor_interpreters.simulation.world.clock import VirtualClock
+from effactor_interpreters.simulation.world.counters import Counters
+from effactor_interpreters.simulation.world.delivery import MessageDelivery
+from effactor_interpreters.simulation.world.findings import Unheard
+from effactor_interpreters.simulation.world.participants import (
+    Participants,
+    current_participants,
+)
+from effactor_interpreters.simulation.world.randomness import Randomness, current_randomness
+from effactor_interpreters.simulation.world.record import RunRecord, current_record
+from effactor_interpreters.simulation.world.scheduling import EventScheduler
+
+if TYPE_CHECKING:
+    import asyncio
+    from collections import deque
+    from collections.abc import Callable, Sequence
+    from datetime import datetime
+    from random import Random
+
+    from effactor_interpreters.hosts.engine_interface import Hosts, RunningHost
+    from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
+    from effactor_interpreters.storage.sqlite import SqliteDatabase
+
+
+class SimulatedWorld:
+    """Time, entropy, scheduling and delivery, all decided by a tape.
+
+    Attributes:
+        inline: False: every message is an event of its own.
+        tape: Decides.
+        footprints: What each step touches; None if not needed.
+        seed: Seed of the program's randomness.
+        conditions: What may vary, and what may go wrong.
+        virtual_clock: The true time.
+        clocks: What time it is for whom.
+        counters: The numbers of steps and events.
+        participants: The systems, and who acts.
+        record: What has happened.
+        chance: All random numbers, those of the chooser excepted.
+        unheard: Errors that no caller received; they fail the run in the end.
+        timers: Those that are set.
+        wake_ups: The tasks and handlers that are ready.
+        under_way: Messages, replies and the beginnings of programs.
+        delivery: Makes the events of messages and replies.
+        scheduler: Makes all other events.
+        threads: Runs the calls of thread pools.
+        connections: Those to real databases.
+        outside: Makes the calls of `free_call`.
+        databases: The stores by their paths. They outlive all systems of the simulation.
+        crashes: Crashes actors and starts them again.
+        replicas: Kills and pauses the processes of systems.
+        fault_history: The faults that have happened.
+        injector: Decides about faults; None while there are none.
+        rounds: Counts the rounds since the scenario began to wait.
+        quiescence: Who waits until a system has nothing left to do.
+        options: What may happen next, and what was chosen.
+        stepper: Lets events happen.
+    """
+
+    inline = False
+    direct = False
+    instant = False
+    reaches_servers = False
+
+    def __init__(self, tape: Tape, seed: int, conditions: Conditions, max_refuels: int) -> None:
+        self.tape = tape
+        self.footprints: Footprints | None = tape.footprints
+        self.seed = seed
+        self.conditions: Conditions = conditions
+        self.names: SystemNames = SystemNames()
+        self.databases: dict[str, SqliteDatabase] = {}
+        self.injector: FaultInjector | None = None
+
+        # The state of the run.
+        self.virtual_clock = VirtualClock(self.footprints)
+        self.counters = Counters()
+        self.participants = Participants()
+        self.record = RunRecord(self.virtual_clock, self.footprints)
+        self.chance = Randomness(seed, self.footprints)
+        self.unheard = Unheard(self.participants, self.record, conditions.max_delay)
+        self.fault_history = FaultHistory()
+
+        # Events that wait, and what makes them.
+        exact = conditions.order == "asyncio"
+        self.timers = SimulatedTimers(exact=exact)
+        self.wake_ups = WakeUps(self.participants.paused, self.record.left_out, exact=exact)
+        self.under_way = EventsInFlight(conditions.delivery)
+        self.clocks = Clocks(self.virtual_clock, self.participants, self.timers, self.footprints)
+        self.scheduler = EventScheduler(
+            clock=self.virtual_clock,
+            clocks=self.clocks,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            footprints=self.footprints,
+            timers=self.timers,
+            wake_ups=self.wake_ups,
+            under_way=self.under_way,
+        )
+        self.delivery = MessageDelivery(
+            clocks=self.clocks,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            footprints=self.footprints,
+            under_way=self.under_way,
+            unheard=self.unheard,
+        )
+
+        # What the user's code runs on.
+        self.threads = SimulatedThreads(
+            clock=self.virtual_clock,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            scheduler=self.scheduler,
+            jitter=conditions.jitter,
+            step_within_step=self._step_within_step,
+            timed_out=self._thread_timed_out,
+        )
+        self._loop = SimulatedLoop(
+            conditions=conditions,
+            clock=self.virtual_clock,
+            clocks=self.clocks,
+            counters=self.counters,
+            participants=self.participants,
+            scheduler=self.scheduler,
+            threads=self.threads,
+            wake_ups=self.wake_ups,
+            footprints=self.footprints,
+            new_network=self._new_network,
+            effactor_world=self,
+        )
+        has_reset = conditions.servers.reset is not None
+        self.connections = OpenConnections(
+            self.participants, self.record, self.scheduler, has_reset=has_reset
+        )
+        self.outside = OutsideCalls(self.participants, self.record, self.footprints)
+
+        # What chooses events, and lets them happen.
+        self.crashes = Crashes(self.counters, self.participants, self.record, self.under_way)
+        self.replicas = Replicas(
+            clock=self.virtual_clock,
+            participants=self.participants,
+            record=self.record,
+            scheduler=self.scheduler,
+            timers=self.timers,
+            wake_ups=self.wake_ups,
+            loop=self._loop,
+            crashes=self.crashes,
+        )
+        self.rounds = RoundCounter(self.counters, self.timers, self.participants.paused)
+        self.quiescence = Quiescence(self.under_way, self.participants.systems, self._loop)
+        self.options = Options(
+            conditions=conditions,
+            tape=self.tape,
+            clock=self.virtual_clock,
+            counters=self.counters,
+            record=self.record,
+            timers=self.timers,
+            wake_ups=self.wake_ups,
+            under_way=self.under_way,
+            rounds=self.rounds,
+            replicas=self.replicas,
+            arrivals=self.scheduler.arrivals,
+        )
+        self.stepper = Stepper(
+            conditions=conditions,
+            clock=self.virtual_clock,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            footprints=self.footprints,
+            wake_ups=self.wake_ups,
+            under_way=self.under_way,
+            delivery=self.delivery,
+            unheard=self.unheard,
+            loop=self._loop,
+            threads=self.threads,
+            connections=self.connections,
+            crashes=self.crashes,
+            replicas=self.replicas,
+            rounds=self.rounds,
+            options=self.options,
+            quiescence=self.quiescence,
+            arrivals=self.scheduler.arrivals,
+            max_refuels=max_refuels,
+        )
+        if self.footprints is not None:
+            self.footprints.attach(
+                systems=self.participants.systems,
+                cell_at=self.participants.cell_at,
+                pending=self.options.pending,
+                now=lambda: self.virtual_clock.nanoseconds,
+                quiescence=self.quiescence,
+                max_delay=conditions.max_delay,
+            )
+
+    # ------------------------------------------------------------ parts that are made on demand
+
+    def inject_faults(
+        self, script: Sequence[RecordedFault] = (), mode: Mode = "strict"
+    ) -> FaultInjector:
+        """Make what decides about faults, and tell the parts in which faults happen.
+
+        Args:
+            script: The faults of an earlier run, to repeat them.
+        """
+        conditions = self.conditions
+        state = FaultState(self.participants.paused, in_order=conditions.delivery != "unordered")
+        budget = FaultBudget(
+            conditions=conditions,
+            state=state,
+            history=self.fault_history,
+            crashes=self.crashes,
+            replicas=self.replicas,
+        )
+        offers = FaultOffers(
+            counters=self.counters,
+            participants=self.participants,
+            state=state,
+            history=self.fault_history,
+            budget=budget,
+            crashes=self.crashes,
+            replicas=self.replicas,
+            faults=conditions.faults,
+            seed=self.seed,
+        )
+        actions = FaultActions(
+            clock=self.virtual_clock,
+            clocks=self.clocks,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            scheduler=self.scheduler,
+            timers=self.timers,
+            under_way=self.under_way,
+            delivery=self.delivery,
+            state=state,
+            history=self.fault_history,
+            crashes=self.crashes,
+            replicas=self.replicas,
+            run_step=self.stepper.run,
+        )
+        self.injector = FaultInjector(
+            state=state,
+            budget=budget,
+            tape=self.tape,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            footprints=self.footprints,
+            scheduler=self.scheduler,
+            crashes=self.crashes,
+            replicas=self.replicas,
+            history=self.fault_history,
+            actions=actions,
+            offers=offers,
+            faults=conditions.faults,
+            script=script,
+            mode=mode,
+        )
+        self.options.injector = self.injector
+        self.outside.injector = self.injector
+        self.clocks.offer_fault = self.injector.offer_wrong_clock
+        self.delivery.turns_away = self.injector.turns_away
+        return self.injector
+
+    @property
+    def injector_made(self) -> FaultInjector:
+        """What decides about faults; made when the scenario causes the first."""
+        return self.injector or self.inject_faults()
+
+    def _new_network(self) -> Network:
+        return Network(
+            clock=self.virtual_clock,
+            counters=self.counters,
+            participants=self.participants,
+            record=self.record,
+            scheduler=self.scheduler,
+            threads=self.threads,
+            max_delay=self.conditions.max_delay,
+            call_soon=self._loop.call_soon,
+            fault=self._connection_fault,
+        )
+
+    # ------------------------------------------------------------ callbacks to parts made later
+
+    def _connection_fault(self, kind: Kind, address: str, outcomes: Sequence[str]) -> str | None:
+        if self.injector is None:
+            return None
+        return self.injector.connection_fault(kind, address, outcomes)
+
+    def _step_within_step(self, options: list[SimulatedEvent]) -> None:
+        self.stepper.step_within_step(options)
+
+    def _thread_timed_out(self) -> None:
+        self.unheard.is_timeout_early = self.options.delayed > 0
+
+    # ------------------------------------------------------------ steps
+
+    def step(self, *, timers: bool = True) -> bool:
+        """Let one event happen; return False if there was none."""
+        return self.stepper.step(timers=timers)
+
+    def step_until(self, deadline: int) -> bool:
+        """Let one event happen, unless only timers later than *deadline* are left."""
+        due = self.timers.due()
+        self.options.until = deadline
+        try:
+            return self.step(timers=not due or due[0].when <= deadline)
+        finally:
+            self.options.until = sys.maxsize
+
+    # ------------------------------------------------------------ World: time and randomness
+
+    def clock(self) -> float:
+        """Return virtual time, in seconds."""
+        return self.virtual_clock.nanoseconds / SECOND
+
+    def now(self) -> datetime:
+        """Return the time of day on the clock of the current actor."""
+        return self.clocks.now()
+
+    def call_later(
+        self, seconds: float, callback: Callable[[], object], what: str
+    ) -> SimulatedTimer:
+        """Set a timer *seconds* from now."""
+        return self.scheduler.call_later(seconds, callback, what)
+
+    @property
+    def random(self) -> Random:
+        """Randomness of programs, from the seed."""
+        return self.chance.generator("program")
+
+    def identity(self) -> str:
+        """Draw 32 hexadecimal digits, from the seed."""
+        return f"{self.chance.generator('identities').getrandbits(128):032x}"
+
+    # ------------------------------------------------------------ World: the event loop and threads
+
+    def loop(self) -> SimulatedLoop:
+        """Return the loop of handlers' coroutines."""
+        return self._loop
+
+    def bound(self, system: System) -> None:
+        """Let another system take part: what it does is recorded, and ends with the rest."""
+        system.ready = ObservedRunQueue(self.counters, self._loop, self.footprints, self.stepper)
+        if self.footprints is not None:
+            system.cells = TrackedCells(self.footprints)
+            system.dead_letters = TrackedDeadLetters(self.footprints, system.dead_letters)
+            topics_of(system).routes = TrackedRoutes(self.footprints)
+        self.participants.systems.append(system)
+        first = self.participants.system
+        if first is not None and system is not first:
+            system.log = first.log
+            system.table = first.table
+            self.participants.has_systems = True
+
+    def schedule(self, drain: Callable[[], None]) -> None:
+        """Drain the run queue within this step."""
+        system = getattr(drain, "__self__", None) if self.participants.has_systems else None
+        self._loop.call_within_step(drain, system=system)
+
+    async def let_others_run(self) -> None:
+        """Do nothing: each message that is sent arrives in a step of its own."""
+
+    def is_here(self) -> bool:
+        """Tell whether this is neither a handler of a dispatcher nor a call in a thread pool."""
+        return handled_in_thread.get() is None and self.threads.running is None
+
+    def in_thread(
+        self, executor: Callable[[], Executor], function: Callable[[], Any]
+    ) -> Future[Any]:
+        """Run it at once, on this thread, as a part of the current step."""
+        self.record.left_out["thread switches inside of handlers with a dispatcher"] = None
+        done: Future[Any] = Future()
+        try:
+            done.set_result(function())
+        except FATAL:
+            raise
+        except BaseException as error:  # of the handler, for the waiting caller
+            done.set_exception(error)
+        return done
+
+    def from_thread(self, what: str, function: Callable[[], object]) -> None:
+        """Send within this step what a call in a pool sends, or a handler of a dispatcher tells.
+
+        Raises:
+            EscapedEffect: For another thread, which the simulator cannot control, and for an ask
+                of such a handler: it runs on the loop's thread, so it cannot wait for the reply.
+        """
+        is_told = what == "tell_threadsafe" and not self.is_here()
+        if is_told or self.threads.running is not None:
+            self._loop.call_within_step(function, outside_threads())
+            return
+        raise escape(what, "the simulator cannot control threads; use tell and ask")
+
+    # ------------------------------------------------------------ World: messages and replies
+
+    def deliver(self, cell: Cell, item: object, *, urgent: bool = False) -> None:
+        """Send a message: it arrives as an event, or waits in the actor's own inbox."""
+        self.delivery.send(cell, item, urgent=urgent)
+
+    def deliver_after_inbox(self, cell: Cell, item: object) -> None:
+        """Send an item that has waited behind the messages in the cell's inbox."""
+        self.delivery.send_after_inbox(cell, item)
+
+    def put_back(self, cell: Cell, items: list[object]) -> None:
+        """Send messages again that were stashed."""
+        events = self.delivery.put_back(cell, items)
+        self.crashes.handles_anew(cell, events)
+
+    def new_mailbox(self, cell: Cell) -> deque[Any]:
+        """Make one for the runtime's own items: messages arrive as events, one at a time."""
+        return BusyMailbox(cell)
+
+    def wake(self, cell: Cell) -> None:
+        """Let the cell take a message from its inbox in a later step."""
+        self.delivery.wake(cell)
+
+    def new_reply_future(self, cell: Cell) -> asyncio.Future[Any]:
+        """Make a simulated future."""
+        return SimulatedFuture(loop=self._loop)
+
+    def route_reply(
+        self, reply: object, source: Cell, what: str, envelope: MessageEnvelope | None = None
+    ) -> Any:
+        """Return a reply object that sends the outcome back as an event."""
+        return self.delivery.route_reply(reply, source, what, envelope)
+
+    def asker_left(self, cell: Cell) -> None:
+        """Do nothing: the sender has stopped waiting for the message."""
+
+    def count_under_way(self, cell: Cell) -> int:
+        """Count the messages to *cell* whose arrival has not happened yet."""
+        return self.under_way.count_to(cell)
+
+    def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
+        """Call back as soon as the system is quiescent."""
+        self.quiescence.wait(system, callback)
+
+    def report_failure(self, cell: Cell, message: object, error: BaseException) -> None:
+        """Record an exception that no sender receives. If it is a deadlock, the run fails."""
+        record = self.record
+        record.failures.append(f"{cell.full_path} raised {quoted(error)} for {brief(message)}")
+        record.broken = record.broken or cause_in(error)
+        record.note("failure", cell.ref.path, cell.ref.path, error)
+        reported(error)
+        self.unheard.raised(cell, message, error)
+
+    # ------------------------------------------------------------ World: outside of the system
+
+    def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+        """Call a function for `free_call`, or what the scenario has put in its place."""
+        return self.outside.call(function, args, kwargs)
+
+    def database(self, path: str) -> SqliteDatabase:
+        """Return the store of this path, which is in memory."""
+        if path not in self.databases:
+            self.databases[path] = SimulatedDatabase(path, self.record.used)
+        return self.databases[path]
+
+    def cores(self) -> int:
+        """Return the same number on each machine."""
+        return 2
+
+    async def start_host(self, hosts: Hosts) -> RunningHost:
+        """Start a host on the simulated loop, whatever the engine is."""
+        return SimulatedHost(self._loop, self.crashes)
+
+    def signals(self, system: System, callback: Callable[[str], object]) -> Any:
+        """Refuse, because a simulation receives no signals."""
+        raise escape("serve", "a simulation receives no signals; call system.shutdown() instead")
+
+    # ------------------------------------------------------------ World: records
+
+    def record_dead_letter(self, message: object, target: str, lost: str) -> None:
+        """Record a dead letter for the actor of this full path."""
+        if self.record.has_ended:
+            return
+        path = re.sub("^/[^/]+", "", target)  # without the name of the system
+        if lost == UNHANDLED:
+            self.unheard.unhandled(target, path, message)
+        step = len(self.record.entries)
+        sender = self.participants.sender()
+        self.record.dead_letters.append(
+            TraceRecord(step, "tell", sender, path, message, self.clock())
+        )
+
+    def record_restart(self, cell: Cell, error: BaseException) -> None:
+        """Record that an actor has lost its memory, because of *error*."""
+        self.record.note("restart", cell.ref.path, cell.ref.path, error)
+
+    def record_found_closed(self, cell: Cell) -> None:
+        """Record that somebody has found out that *cell* accepts no messages any more."""
+        self.record_state_read(cell)
+
+    def record_state_read(self, cell: Cell) -> None:
+        """Record that what happens now depends on the state of *cell*."""
+        if self.footprints is not None:
+            self.footprints.read(process(cell.front.ref.path))
+
+    def record_replica(self, system: System, replica: KillableReplica, state: ReplicaState) -> None:
+        """Record that a `Durable` of a system is being entered or left, or that this is done."""
+        self.replicas.record(system, replica, state)
+
+    def record_owner(self, task: asyncio.Task[Any], system: System | None) -> None:
+        """Record that a new task stops with a system's process, whoever made it; None for none."""
+        self._loop.path_of(task)  # one of a task factory is adopted first
+        cast("SimulatedTask[Any]", task).effactor_system = system
+
+    def record_out_of_fuel(self, path: str) -> None:
+        """Record that a program has run long without waiting."""
+        self.stepper.count_refuel(path)
+
+    # ------------------------------------------------------------ the end
+
+    def end(self) -> None:
+        """Close whatever still waits; it performs no effects any more."""
+        if self.footprints is not None:
+            self.footprints.finish()
+        self.record.has_ended = True
+        for prepare in self.connections.before_end:
+            prepare()
+        self.threads.end()  # First, because the `finally` of a task may need a lock of theirs.
+        if self.participants.system is not None:
+            abandon(self.participants.system, self.crashes.parked)
+        for system in (*self.participants.systems[1:], *self.replicas.killed()):
+            abandon(system)
+        self._loop.shut()
+        self.connections.end()
+        for database in self.databases.values():
+            database.disconnect()
+
+
+current_world: Final = Current[SimulatedWorld]()
+
+
+class Inside:
+    """Makes the parts of a world those that patched functions ask, and its loop the running one.
+
+    The numbers of the module `random` come from the run's seed. What they were before is put
+    back here for a run around this one, and for everybody else at the end of the campaign:
+    that takes longer than several steps.
+
+    A class, because each of thousands of runs enters one: `contextmanager` takes longer.
+    """
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self._world = world
+
+    def __enter__(self) -> None:
+        """Begin the run."""
+        world = self._world
+        self._around = None if current_world.latest() is None else random.getstate()
+        current_world.push(world)
+        current_clocks.push(world.clocks)
+        current_connections.push(world.connections)
+        current_loop.push(world.loop())
+        current_participants.push(world.participants)
+        current_randomness.push(world.chance)
+        current_record.push(world.record)
+        current_threads.push(world.threads)
+        network_opener.push(world.loop().open_network)
+        self._owner = move_to(threading.get_ident())
+        time_and_random.begin_run(world.seed)
+        # Another loop may run already: then a task of it simulates.
+        self._outer = switch_loop(world.loop())
+        self._hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(None, world.loop().clean_up)
+
+    def __exit__(self, *_error: object) -> None:
+        """Put back what was there before."""
+        sys.set_asyncgen_hooks(*self._hooks)
+        switch_loop(*self._outer)
+        world = self._world
+        world.chance.drawn_from_module = time_and_random.module_was_drawn(world.seed)
+        if self._around is not None:
+            random.setstate(self._around)
+        move_to(self._owner)
+        current_world.pop()
+        current_clocks.pop()
+        current_connections.pop()
+        current_loop.pop()
+        current_participants.pop()
+        current_randomness.pop()
+        current_record.pop()
+        current_threads.pop()
+        network_opener.pop()

@@ -1,0 +1,306 @@
+"""`Stepper`: lets one event happen at a time.
+
+In a step one event happens, and the step lasts until its actor, task or program waits again: the
+live runtime has the same atomicity. `Options` lists what may happen, and the tape chooses.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Any
+
+from typing_extensions import override
+
+from effactor.errors import Livelock
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.runtime.turns.current_task import current_tasks
+from effactor_interpreters.simulation.events.events import (
+    SCENARIO,
+    Arrival,
+    Firing,
+    MessageArrival,
+    SimulatedEvent,
+)
+from effactor_interpreters.simulation.events.timers import TIMEOUT
+from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.faults.replicas import system_of_event
+from effactor_interpreters.simulation.footprints.footprint import SPINNING
+from effactor_interpreters.simulation.stepping.recursion import in_program
+from effactor_interpreters.simulation.world.record import RecordEntry
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.simulation.choices.conditions import Conditions
+    from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+    from effactor_interpreters.simulation.events.quiescence import Quiescence
+    from effactor_interpreters.simulation.events.wake_ups import WakeUps
+    from effactor_interpreters.simulation.faults.crashes import Crashes
+    from effactor_interpreters.simulation.faults.replicas import Replicas
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+    from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
+    from effactor_interpreters.simulation.stepping.next_events import Options
+    from effactor_interpreters.simulation.stepping.rounds import RoundCounter
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.delivery import MessageDelivery
+    from effactor_interpreters.simulation.world.findings import Unheard
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+
+
+class Stepper:
+    """Makes the steps of a run.
+
+    Args:
+        max_refuels: A program that has used up its fuel so often in one step is a livelock.
+
+    Attributes:
+        is_out_of_fuel: Whether the program that is put into the run queue next has run for so long
+            that tasks that are ready come first.
+    """
+
+    def __init__(
+        self,
+        *,
+        conditions: Conditions,
+        clock: VirtualClock,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        footprints: Footprints | None,
+        wake_ups: WakeUps,
+        under_way: EventsInFlight,
+        delivery: MessageDelivery,
+        unheard: Unheard,
+        loop: SimulatedLoop,
+        threads: SimulatedThreads,
+        connections: OpenConnections,
+        crashes: Crashes,
+        replicas: Replicas,
+        rounds: RoundCounter,
+        options: Options,
+        quiescence: Quiescence,
+        arrivals: list[Arrival],
+        max_refuels: int,
+    ) -> None:
+        self.is_out_of_fuel: bool = False
+        self._clock = clock
+        self._counters = counters
+        self._participants = participants
+        self._record = record
+        self._footprints = footprints
+        self._wake_ups = wake_ups
+        self._under_way = under_way
+        self._delivery = delivery
+        self._unheard = unheard
+        self._loop = loop
+        self._threads = threads
+        self._connections = connections
+        self._crashes = crashes
+        self._replicas = replicas
+        self._rounds = rounds
+        self._options = options
+        self._quiescence = quiescence
+        self._arrivals = arrivals
+        self._max_refuels = max_refuels
+        self._refuels = 0
+        self._is_any_order = conditions.order == "any"
+
+    def step(self, *, timers: bool = True) -> bool:
+        """Let one event happen.
+
+        Returns:
+            False if there was none.
+        """
+        for look in self._connections.before_step:
+            look()
+        if self._threads.calls:
+            self._threads.offer_events()
+        if self._replicas.stopped:
+            self._replicas.hold_events()
+        options = self._options.now(timers=timers)
+        wake_ups = self._wake_ups
+        if wake_ups.waiting and self._resume_busy_waiters(options, timers=timers):
+            return True
+        if not options:
+            if not self._loop.has_callbacks:
+                return False
+            self.run()  # they came after an actor that has been paused since
+            return True
+        event = self._options.choose(options)
+        if event is None:
+            return True  # a fault has happened instead
+        if self._footprints is not None:
+            self._footprints.begin(event, options)
+            if wake_ups.waiting:
+                self._footprints.write(SPINNING)  # it depends on all of these who resumes when
+        self._happen(event, options)
+        return True
+
+    def _resume_busy_waiters(self, options: list[SimulatedEvent], *, timers: bool) -> bool:
+        """Let those that busy-wait resume, if it is their turn; that does not count as a step."""
+        resumed = self._wake_ups.take_turn(
+            options, self._counters.steps, self._clock.nanoseconds, timers=timers
+        )
+        for event in resumed:
+            self._wake_ups.moves += 1
+            if self._footprints is not None:
+                self._footprints.called(event.callback)
+            self.run(event.happen)
+        return bool(resumed)
+
+    def step_within_step(self, options: list[SimulatedEvent]) -> None:
+        """Let one event of a thread happen while the loop's thread is blocked.
+
+        A task is in the middle of its step, so no callback runs and no fault happens.
+        """
+        if self._record.escaped is not None:
+            raise self._record.escaped
+        try:
+            event = self._options.choose(options, within_step=True)
+        except BaseException as error:
+            self._record.escaped = (
+                error  # A strategy ends a run so, and the task must not swallow that.
+            )
+            raise
+        if event is None:
+            return
+        if self._footprints is not None:
+            self._footprints.begin(event, options)
+        self._counters.steps += 1
+        self._wake_ups.moves += 1
+        if type(event) is Arrival:
+            self._arrivals.remove(event)
+        if type(event) is Firing:
+            self._clock.advance_to(event.timer.when)
+        at = self._clock.nanoseconds
+        entry = RecordEntry(event.kind, event.source, event.target, event.subject, at)
+        self._record.entries.append(entry)
+        event.happen()
+
+    def _happen(self, event: SimulatedEvent, options: list[SimulatedEvent]) -> None:
+        self._counters.steps += 1
+        self._wake_ups.moves += 1
+        self._counters.origin = -event.order[0] if type(event) is WakeUp else self._counters.steps
+        self._participants.affected = event.target
+        if isinstance(event, MessageArrival):
+            self._delivery.arrives(event)
+            if event.reply is not None:
+                self._crashes.handles(event)
+        elif type(event) is Firing:
+            self._clock.advance_to(event.timer.when)
+            if event.subject == TIMEOUT:
+                self._unheard.is_timeout_early = event.is_early or self._options.delayed > 0
+            self._rounds.fires(event.timer, early=event.is_early)
+        elif type(event) is WakeUp:
+            self._wake_ups.ready.remove(event)
+            if self._footprints is not None:
+                self._footprints.called(event.callback)
+        elif type(event) is Arrival:
+            self._arrivals.remove(event.ways[0])
+        else:
+            self._under_way.over(event, happened=True)
+        if self._options.injector is not None:
+            self._options.injector.happened(event)
+        at = self._clock.nanoseconds
+        if type(event) is not WakeUp:
+            kind, subject = event.noted()
+            self._record.entries.append(RecordEntry(kind, event.source, event.target, subject, at))
+        elif len(options) > 1 and (event is not options[0] or self._is_switch(event)):
+            # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
+            verb = "begins" if event.begins else None
+            self._record.entries.append(RecordEntry("wake", event.source, event.source, verb, at))
+        if self._participants.has_systems:
+            self._participants.acting_system = system_of_event(event)
+        self.run(event.happen)
+        self._counters.origin = self._counters.steps
+        if self._options.injector is not None:
+            self._options.injector.over_with(event)
+        if self._quiescence.waits:
+            self.run(self._quiescence.check)
+
+    def _is_switch(self, event: WakeUp) -> bool:
+        entries = self._record.entries
+        is_other = not entries or entries[-1].source != event.source
+        return is_other and self._is_any_order
+
+    def run(self, action: Callable[[], object] | None = None) -> None:
+        """Do something as one step: it, and what follows at once.
+
+        Args:
+            action: What to do; None for nothing but what follows.
+
+        Raises:
+            EscapedEffect: If something tried to leave the simulation.
+        """
+        loop = self._loop
+        self._refuels = 0
+        self._counters.fiber = None
+        # The step may be asked for by a scenario's own coroutine: its task is not
+        # the current one meanwhile.
+        outer = current_tasks.get(loop)
+        if outer is not None:
+            del current_tasks[loop]
+        try:
+            if action is not None:
+                action()
+            self._participants.affected = SCENARIO
+            self._participants.acting_system = None
+            loop.run_ready()
+        finally:
+            if outer is not None:
+                current_tasks[loop] = outer
+        if self._record.escaped is not None:
+            self.check_escaped()
+
+    def check_escaped(self) -> None:
+        """Raise the first attempt to leave or block the simulation, even if it was swallowed."""
+        error = self._record.escaped
+        self._record.escaped = None
+        if error is not None:
+            raise error
+
+    def count_refuel(self, path: str) -> None:
+        """Count how long a step lasts: a program in an endless loop never ends it."""
+        self._refuels += 1
+        if self._refuels > self._max_refuels:
+            raise Livelock(self._counters.steps, (path,), in_program(self._counters.fiber))
+        self.is_out_of_fuel = bool(self._wake_ups.ready)
+
+
+class ObservedRunQueue(deque[Any]):
+    """Cells and fibers that are ready; notes the fiber that it hands out."""
+
+    def __init__(
+        self,
+        counters: Counters,
+        loop: SimulatedLoop,
+        footprints: Footprints | None,
+        stepper: Stepper,
+    ) -> None:
+        super().__init__()
+        self._counters = counters
+        self._loop = loop
+        self._footprints = footprints
+        self._stepper = stepper
+
+    @override
+    def append(self, item: Any, /) -> None:
+        """Put in one that is ready; after the tasks that are, if it has run for too long."""
+        if self._stepper.is_out_of_fuel:
+            self._stepper.is_out_of_fuel = False
+            self._loop.call_soon(item.owner.system.make_ready, item)
+        else:
+            super().append(item)
+
+    @override
+    def popleft(self) -> Any:
+        """Take the next one."""
+        item = super().popleft()
+        self._counters.fiber = item if isinstance(item, Fiber) else None
+        if self._footprints is not None:
+            self._footprints.ran(item)
+        return item

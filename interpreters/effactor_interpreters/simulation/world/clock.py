@@ -1,0 +1,38 @@
+"""`VirtualClock`: the true time of a run.
+
+Invariant: only `advance_to` moves the time, and never backwards. It is called when a timer fires,
+when `sim.advance` has nothing left to run, and by `skip`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from effactor_interpreters.fibers.synchronous import SECOND
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.footprints.recorder import Footprints
+
+
+class VirtualClock:
+    """Virtual time. What an actor reads may differ from it: see `Clocks`.
+
+    Attributes:
+        nanoseconds: Since the run began.
+    """
+
+    __slots__ = ("_footprints", "nanoseconds")
+
+    def __init__(self, footprints: Footprints | None) -> None:
+        self.nanoseconds: int = 0
+        self._footprints = footprints
+
+    def advance_to(self, nanoseconds: int) -> None:
+        """Move the time, unless it is later already: a timer may fire after its deadline."""
+        self.nanoseconds = max(self.nanoseconds, nanoseconds)
+
+    def skip(self, seconds: float) -> None:
+        """Let time pass in which nothing else can happen, as in a `time.sleep` of a handler."""
+        if self._footprints is not None:
+            self._footprints.moved_clock()
+        self.advance_to(self.nanoseconds + round(seconds * SECOND))
