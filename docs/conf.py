@@ -118,7 +118,7 @@ _private = [
         "Services",
     ),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RealServers", "RunOptions"),
-    *("AppTables", "BaseTable", "ObservedRun", "RunningHost", "TableDefinition"),
+    *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [

@@ -228,7 +228,9 @@ def test_a_host_is_not_blamed_for_the_time_in_which_its_home_was_blocked(seconds
         asking = ref.ask_nowait("count to two")
         await asyncio.sleep(0.5)
         world: Any = system_of(system).world
-        world.skip(seconds)  # the handler waits meanwhile, as one does that needs its home
+        world.virtual_clock.skip(
+            seconds
+        )  # the handler waits meanwhile, as one does that needs its home
         assert await asking == 1
 
     simulated(body, handler_timeout=3)
@@ -240,7 +242,7 @@ def test_a_home_that_was_blocked_at_the_end_of_a_limit_first_reads_the_reply() -
         asking = ref.ask_nowait(3)
         await asyncio.sleep(2.9)
         world: Any = system_of(system).world
-        world.skip(100)
+        world.virtual_clock.skip(100)
         assert await asking == 1
 
     simulated(body, handler_timeout=2.95)

@@ -49,7 +49,7 @@ def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes() -> None:
     assert story_of(failure, keyed([timer, look, take]), keyed([look, take])) is None
     assert story_of(failure, keyed([own_look, take]), keyed([take, own_look])) is None
     assert story_of(failure, keyed([look, own_look]), keyed([own_look, look])) is None
-    cancelled = replace(failure, deviations=("ada was cancelled at shop.py:1",))
+    cancelled = replace(failure, details=replace(failure.details, has_cancellation=True))
     assert story_of(cancelled, keyed([look, take]), keyed([take, look])) is None
 
 

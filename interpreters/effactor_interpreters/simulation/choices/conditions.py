@@ -29,6 +29,7 @@ USUAL: Final = frozenset(("order any", "max_delay 1 s", NO_FAULTS))
 """What is said of the conditions that `explore` has by default."""
 
 _NAMED: Final = 3
+"""A verdict names so many targets of a kind of fault; of more, it gives the number."""
 _MOST_JITTER: Final = 10
 
 

@@ -28,6 +28,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.footprints.recorder import Footprints
 
+_NAME_BITS: Final = 12
+"""Of an identity, for its source and again for its target."""
+
+_BYTE: Final = 0xFF
+"""Masks each of its three other parts."""
+
 
 class Chooser(Protocol):
     """Decides which of *options* happens at the *position*-th choice.
@@ -69,9 +75,11 @@ class Tape:
         """Take one of *options*, or one of *faults*, which come after them."""
         offered = [*options, *faults] if faults else options
         index = self.chooser(len(self.choices), offered)
+        # A chooser that sees all steps is also asked where there is nothing to choose.
         if len(offered) > 1:
             self.choices.append(index)
             self.widths.append(len(offered))
+            # A script counts only choices between events: see the top of this module.
             self.position += index < len(options) and len(options) > 1
         return index
 
@@ -84,6 +92,8 @@ class Tape:
         Returns:
             An index into *faults*, or None.
         """
+        # `Swarm` draws faults itself. Any other chooser gets them as options, after the default of
+        # no fault.
         draw = getattr(self.chooser, "fault", None)
         if draw is not None:
             drawn: int | None = draw(faults)
@@ -164,15 +174,15 @@ def identity(event: SimulatedEvent) -> int:
         `IDENTITY_BYTES` bytes: who caused it, whom it happens to and what it is, all three
         without numbers; its number among the effects of its cause; and a hash of its whole key.
     """
-    key, source, target = event.key, event.source, event.target
+    key = event.key
+    source = event.source
+    target = event.target
     number = key[-1]
-    return (
-        _hash_of_name(source) << 36
-        | (_hash_of_name(target) << 24 if target != source else 0)
-        | (_hash_of_text(_what(event)) & 0xFF) << 16
-        | (number & 0xFF if isinstance(number, int) else 0) << 8
-        | zlib.crc32(repr(key).encode()) & 0xFF
-    )
+    names = _hash_of_name(source) << _NAME_BITS | (_hash_of_name(target) if target != source else 0)
+    what = _hash_of_text(_what(event)) & _BYTE
+    count = number & _BYTE if isinstance(number, int) else 0
+    checksum = zlib.crc32(repr(key).encode()) & _BYTE
+    return int.from_bytes(names.to_bytes(3) + bytes((what, count, checksum)))
 
 
 def unnumbered(path: str) -> str:
@@ -185,6 +195,7 @@ def _what(event: SimulatedEvent) -> str:
     if event.key[-1] == "take":
         return "take"  # what it is shows only when it is taken
     if kind == "timer":
+        # Without its length, so that a timer is found again after that has been changed.
         return _DIGITS.sub("", event.subject)
     return f"{kind} {type(event.subject).__name__}" if kind in {"tell", "ask"} else kind
 
@@ -196,7 +207,7 @@ def _hash_of_name(path: str) -> int:
 
 @lru_cache(maxsize=4096)
 def _hash_of_text(text: str) -> int:
-    return zlib.crc32(text.encode()) & 0xFFF
+    return zlib.crc32(text.encode()) % (1 << _NAME_BITS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -296,6 +307,7 @@ class Retracing:
         if self.mode == "strict":
             self._check(deviation, options)
             return deviation.index
+        # The event may be another option by now. Shrinking passes 0 to ask for the index alone.
         if deviation.event:
             for index, event in enumerate(options):
                 if identity(event) == deviation.event:
@@ -315,12 +327,14 @@ class Retracing:
         return 0
 
     def _check(self, deviation: Deviation, options: Sequence[SimulatedEvent]) -> None:
-        position, index = deviation.position, deviation.index
+        position = deviation.position
+        index = deviation.index
         if index >= len(options):
             self.forced += 1  # the scenario may swallow what is raised here
             expected = f"at least {index + 1} options at choice {position}"
             listed = "; ".join(event.describe() for event in options)
             raise NonDeterminism(expected, f"{len(options)} options ({listed})")
+        # Both the chosen event and the default must be those of the recorded run.
         for number, expected_event in ((index, deviation.event), (0, deviation.default)):
             event = options[number]
             if identity(event) != expected_event:

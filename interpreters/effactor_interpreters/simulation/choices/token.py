@@ -47,6 +47,9 @@ _FAULTS: Final = 1_000
 """The most that a token may have, except for messages that are lost or come twice between steps,
 which a run without a budget has many of: a run takes the square of the number of the others."""
 
+_CHECKSUM_BYTES: Final = 2
+"""At the end of a token."""
+
 
 @dataclass(frozen=True, slots=True)
 class Recording:
@@ -71,8 +74,10 @@ class Recording:
         data = bytearray()
         had = self.conditions
         delivery = ORDERS.index(had.delivery)
+        # Two small numbers in one byte; `_read` parts them with `divmod`.
         _varint(data, TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery)
         _varint(data, round(had.jitter * _JITTERS))
+        # As text, which keeps a float exact and has `inf`.
         _text(data, repr(had.max_delay).removesuffix(".0"))
         data += _short(self.scenario).to_bytes(2, "big") + self.program.to_bytes(2, "big")
         _varint(data, self.seed)
@@ -89,13 +94,18 @@ class Recording:
         for fault in self.script.faults:
             _varint(data, RECORDED.index(fault.kind))
             _varint(data, _PLACES.index(fault.place))
+            # `lasting` is -1 for a fault without an end, and a varint has no sign.
             numbers = fault.at, fault.events, fault.message, fault.lasting + 1, fault.default
             for number in numbers:
                 _varint(data, number)
             _text(data, fault.target)
             _text(data, fault.detail)
-        data += zlib.crc32(data).to_bytes(4, "big")[:2]
+        data += _checksum(data)
         return PREFIX + base64.urlsafe_b64encode(bytes(data)).decode().rstrip("=")
+
+
+def _checksum(data: bytes | bytearray) -> bytes:
+    return zlib.crc32(data).to_bytes(4, "big")[:_CHECKSUM_BYTES]
 
 
 def _short(text: str) -> int:
@@ -119,10 +129,12 @@ def decode(token: str, scenario: str | None) -> Recording:
         raise BadToken(token if is_text else quoted(token), f"a token starts with {PREFIX!r}")
     text = token[len(PREFIX) :].rstrip()
     try:
+        # `encode` has stripped the padding.
         data = base64.b64decode(text + "=" * (-len(text) % 4), altchars=b"-_", validate=True)
-        if zlib.crc32(data[:-2]).to_bytes(4, "big")[:2] != data[-2:]:
+        content = data[:-_CHECKSUM_BYTES]
+        if _checksum(content) != data[-_CHECKSUM_BYTES:]:
             raise ValueError
-        written = _read(_TokenReader(data[:-2]), scenario)
+        written = _read(_TokenReader(content), scenario)
     except (IndexError, OverflowError, ValueError):
         raise BadToken(token, "it is damaged; copy the complete token") from None
     if written is None:
@@ -139,10 +151,13 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
     conditions, order = divmod(reader.varint(), len(TASK_ORDERS))
     # Some stored tokens also say here that their run failed. A replay does not need that.
     delivery = conditions % len(ORDERS)
-    jitter, max_delay = reader.varint() / _JITTERS, float(reader.text())
+    jitter = reader.varint() / _JITTERS
+    max_delay = float(reader.text())
+    # Unlike `< 0`, this also refuses NaN.
     if not max_delay >= 0:
         raise ValueError(max_delay)
-    name, program = reader.fixed(2), reader.fixed(2)
+    name = reader.fixed(2)
+    program = reader.fixed(2)
     if scenario is not None and name != _short(scenario):
         return None
     seed = reader.varint()
@@ -150,16 +165,21 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
     position = -1
     for _ in range(reader.varint()):
         position += reader.varint() + 1
-        index, at = reader.varint(), position + reader.varint()
-        event, default = reader.fixed(IDENTITY_BYTES), reader.fixed(IDENTITY_BYTES)
+        index = reader.varint()
+        at = position + reader.varint()
+        event = reader.fixed(IDENTITY_BYTES)
+        default = reader.fixed(IDENTITY_BYTES)
         deviations.append(Deviation(position, index, event, default, at))
     faults: list[RecordedFault] = []
     for _ in range(reader.varint()):
-        kind, place = RECORDED[reader.varint()], _PLACES[reader.varint()]
+        kind = RECORDED[reader.varint()]
+        place = _PLACES[reader.varint()]
         at, events, message, lasting, default = (reader.varint() for _ in range(5))
-        target, detail = reader.text(), reader.text()
+        target = reader.text()
+        detail = reader.text()
         if kind == "clock":
             skew, drift = map(float, detail.split(" "))
+            # A token is input, and a drift of -1 would divide by zero.
             check_clock("decode", skew, drift)
         faults.append(
             RecordedFault(kind, target, place, at, events, message, detail, lasting - 1, default)

@@ -154,6 +154,7 @@ class _Relays:
         address = postgres_address(host, int(setting("port") or 0))
         if address not in self._listeners:
             self._listen(address)
+        # For a Unix socket, the port is only a part of the name of its file; see `_listen`.
         port = 1 + list(self._listeners).index(address)
         return {**attempt, "host": self._folder.name, "hostaddr": "", "port": port}
 
@@ -238,6 +239,7 @@ class _RelayedOperation:
             except StopIteration as stop:
                 self.result = stop.value
                 return
+            # While it connects, psycopg also yields its socket.
             if isinstance(wanted, tuple):
                 fd, wanted = wanted  # pyright: ignore[reportUnknownVariableType]
                 self._relay = self._relay or self._accept(int(fd))  # pyright: ignore[reportUnknownArgumentType]

@@ -63,6 +63,7 @@ def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
         # Early releases of 2.0 forget this, and the first connections then block the loop's thread.
         pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
     listeners = getattr(pool.dispatch.connect, "listeners", [])
+    # The listener for the first connection has run already, so it is wrapped anew.
     for index, listener in enumerate(list(listeners)):
         if getattr(listener, "__qualname__", "").startswith("only_once."):
             function = inspect.getclosurevars(listener).nonlocals["fn"]

@@ -73,6 +73,7 @@ class Causality:
     def begins(self, run: ProgramRun) -> None:
         """Learn that the scenario begins a program: it knows what the scenario knows."""
         known = self._of(SCENARIO)
+        # The scenario has the results of the programs that have ended, and so knows what they knew.
         for each in [each for each in self._runs if each.fiber.outcome is not None]:
             self._runs.remove(each)
             known.update(self._of(each.path))
@@ -95,6 +96,7 @@ class Causality:
 
     def _of(self, path: str) -> dict[SimulatedEvent, None]:
         known = self._known.get(path, {})
+        # What has arrived holds nothing up any more; without this, the dicts would only grow.
         known = {event: None for event in known if event in self._pending}
         self._known[path] = known
         return known
@@ -166,12 +168,14 @@ class EventsInFlight:
             held: Says of an envelope in an inbox whether a fault holds it up; None if none does.
         """
         ready: list[SimulatedEvent] = []
-        unstashed, in_order = self._unstashed, self._in_order
+        unstashed = self._unstashed
+        in_order = self._in_order
         if unstashed:
             ready += self._put_back_first()
         for line in self._lines.values():
             first = line[0]
             if first.is_cancelled():
+                # That changes the dict which this loop reads, so it begins again.
                 self._forget_cancelled()
                 return self.ready(held)
             if unstashed and first.cell in unstashed and not first.urgent:
@@ -188,6 +192,7 @@ class EventsInFlight:
             for event in loose:
                 if type(event) is not Return or not event.reply.done():
                     ready.append(event)
+            # Replies for which nobody waits any more are dropped.
             if len(ready) - before != len(loose):
                 self._loose = ready[before:]
         if self._causality is not None:

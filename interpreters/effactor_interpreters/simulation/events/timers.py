@@ -110,10 +110,13 @@ class SimulatedTimer:
             beats: Whether sleeps may be late.
             exact: Whether timers with equal deadlines fire in the order in which they were set.
         """
+        # Within `max_delay`, any timer but a pause may overtake a sleep.
         if self.is_work and beats and not other.is_pause:
             return False
+        # asyncio's order holds, unless this one has jitter and the other is a sleep too.
         if exact and (self.latest == self.when or not other.is_work):
             return self < other
+        # The jitter counts only between two timers that both have it.
         return (self.latest if other.latest > other.when else self.when) < other.when
 
     def __lt__(self, other: SimulatedTimer) -> bool:
@@ -166,6 +169,7 @@ class SimulatedTimers:
         if not queue:
             return []
         first = queue[0]
+        # The usual case is answered at once: nothing is due within the jitter of the first timer.
         may_lose = paused or (beats and first.is_work)
         if not may_lose and (len(queue) == 1 or queue[1].when > first.latest):
             return [first]
@@ -228,6 +232,7 @@ class TimerReach:
     def note(self, on_time: int) -> None:
         """Learn that something happens that could be late; *on_time* is now without all delays."""
         recent = self._timers.recent
+        # Most steps take no time and set no timer.
         if on_time == self._on_time and not recent:
             return
         self._on_time = on_time

@@ -23,7 +23,7 @@ fires, but does not reach a distant timeout.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
@@ -103,6 +103,20 @@ def place_of(suspended: Any) -> list[Any]:
     return [part for f in frames for part in (f.f_code, float(f.f_lasti), *f.f_locals.values())]
 
 
+class _Turn(NamedTuple):
+    """The latest time that a task has let others run.
+
+    Attributes:
+        place: Where it was; see `place_of`.
+        moves: `WakeUps.moves` at that time.
+        turns: How often it had done so before, without waiting for anything in between.
+    """
+
+    place: list[Any]
+    moves: int
+    turns: int
+
+
 class WakeUps:
     """The tasks and handlers that are ready.
 
@@ -125,8 +139,7 @@ class WakeUps:
         self._paused = paused
         self._left_out = left_out
         self._exact = exact
-        # Where each was last, after which move, and after how many turns in a row.
-        self._places: dict[str, tuple[Any, int, int]] = {}
+        self._last_turns: dict[str, _Turn] = {}  # by path
         self._since = 0  # the last event that was under way when somebody began to busy-wait
         self._step = 0
         self._idle = 0  # turns of those that busy-wait since that step
@@ -137,20 +150,26 @@ class WakeUps:
         """Learn that somebody is ready."""
         event.since = now
         event.can_wait = not (self._exact or event.is_callback)
-        place, last = event.place, self._places.pop(event.source, None)
+        place = event.place
+        last = self._last_turns.pop(event.source, None)
         queue = self.ready
         if place is not None:
             turns = 0
             if last is not None:
-                same = _is_same(last[0], place)
-                turns = last[2] + 1 if same or not event.is_callback else 0
-                spins = same or (event.source == SCENARIO and _is_same(last[0], place, _is_like))
+                same = _is_same(last.place, place)
+                # All callbacks of one name share a path, so a different one begins a new count.
+                turns = last.turns + 1 if same or not event.is_callback else 0
+                # In the test's own task, a loop that only counts is busy-waiting too.
+                spins = same or (event.source == SCENARIO and _is_same(last.place, place, _is_like))
                 if turns > _BEFORE_TIMERS or (spins and not self._exact):
                     self.moves -= 1  # its own step has changed nothing
-                    if last[1] == self.moves or (spins and not same and turns > 1):
-                        queue, self._since = self.waiting, event.order[1]
+                    # It busy-waits if nobody else has moved since its last turn, or if it is the
+                    # test's counting loop.
+                    if last.moves == self.moves or (spins and not same and turns > 1):
+                        queue = self.waiting
+                        self._since = event.order[1]
                         self._counts |= not same
-            self._places[event.source] = place, self.moves, turns
+            self._last_turns[event.source] = _Turn(place, self.moves, turns)
         queue.append(event)
 
     def is_any_before(self, number: int) -> bool:
@@ -184,6 +203,7 @@ class WakeUps:
             under way then.
         """
         ready = self.ready
+        # Only those that could be offered, so that a step does not get dearer with their number.
         while cancelled := [e for e in ready[: MOST_OFFERED + 1] if e.callback.is_cancelled]:
             for event in cancelled:
                 ready.remove(event)
@@ -198,9 +218,11 @@ class WakeUps:
             if not room:
                 self._left_out[CROWDED] = None
                 break
+            # After `sleep(0)`, a task comes behind those that it has woken.
             if event.place is None or event.source not in wakers:
                 (late if event.late_until > steps else able).append(event)
             is_paused = event.target in paused
+            # Nothing overtakes a callback, nor, in asyncio's order, a task that can run.
             if event.is_callback or (self._exact and not is_paused):
                 break
             room -= not is_paused
@@ -221,13 +243,17 @@ class WakeUps:
         others = [event for event in options if type(event) is not Firing]
         if options:
             self._left_out["orders within a loop around asyncio.sleep(0)"] = None
+        # What was under way when the waiting began comes first.
         if any(event.order[1] <= self._since for event in others):
             return []
         able = [each for each in self.waiting if each.target not in self._paused]
         if self._step != steps:
-            self._step, self._idle = steps, 0
+            self._step = steps
+            self._idle = 0
         if not others:
             self._idle += 1
+            # A loop that counts continues until its turns would have taken as long as the next
+            # timer.
             passed = now + self._idle * _TURN
             is_due = any(type(each) is Firing and each.timer.when <= passed for each in options)
             if self._counts and self._spare and not is_due:

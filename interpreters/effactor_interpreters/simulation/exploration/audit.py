@@ -26,8 +26,11 @@ if TYPE_CHECKING:
 
 _NEARBY: Final = 100  # records in which a changed order shows
 _DAY: Final = 86_400
+"""Seconds by which a number may differ from the time of day, and still be taken for it."""
 _UNITS: Final = (1, 10**3, 10**6, 10**9)
+"""Ticks in a second, of clocks that count seconds, milli-, micro- or nanoseconds."""
 _ADDRESS: Final = 2**32
+"""From here on, a whole number is taken for a memory address."""
 _WORDS: Final = re.compile(r"[\w.+-]+")
 _NUMBER: Final = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _TIME_OF_DAY: Final = re.compile(r"(\d{4})-\d\d-\d\d[T ]\d\d:\d\d")
@@ -53,6 +56,9 @@ KEPT: Final = (
     "state that remained from the first run in a global variable, a class attribute, a default "
     "argument or a cache; create all state in the test function"
 )
+
+_MINUTE: Final = 60
+"""The same as `_DAY` for the monotonic clocks."""
 
 
 def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism | None:
@@ -86,7 +92,8 @@ def _is_server_choice(first: Run[Any], second: Run[Any]) -> bool:
 
 
 def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
-    one, two = first.trace.records, second.trace.records
+    one = first.trace.records
+    two = second.trace.records
     for index, (a, b) in enumerate(zip_longest(map(_text, one), map(_text, two))):
         if a != b:
             return _different(one[index:], two[index:])
@@ -94,7 +101,8 @@ def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
     texts = canonical(ends[0]), canonical(ends[1])
     if texts[0] != texts[1]:
         return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
-    made, remade = first.recorded, second.recorded
+    made = first.recorded
+    remade = second.recorded
     if made.choices != remade.choices or made.widths != remade.widths:
         found = f"{len(remade.choices)} choices, or different ones"
         return NonDeterminism(f"{len(made.choices)} choices", found, "the possible events", KEPT)
@@ -152,12 +160,15 @@ def _unnumbered(record: TraceRecord) -> tuple[str, ...]:
 def _likely(one: str, two: str) -> str:
     """Guess the cause from two texts of what should be one value."""
     if _IN_A_REPR.search(one):
-        one, two = _IN_A_REPR.sub("0x", one), _IN_A_REPR.sub("0x", two)
+        one = _IN_A_REPR.sub("0x", one)
+        two = _IN_A_REPR.sub("0x", two)
         if one == two:
             return ADDRESS
-    a, b = _WORDS.findall(one), _WORDS.findall(two)
+    a = _WORDS.findall(one)
+    b = _WORDS.findall(two)
     if a != b and sorted(a) == sorted(b):
         return ORDER
+    # The numbers that only one of the texts has.
     numbers = [float(word) for word in {*a} ^ {*b} if _NUMBER.fullmatch(word)]
     this_year = time.gmtime().tm_year
     years = [int(year) for text in (one, two) for year in _TIME_OF_DAY.findall(text)]
@@ -175,5 +186,6 @@ def _is_clock(number: float) -> bool:
     clocks = time.time(), time.monotonic(), time.perf_counter()
     near = (abs(number / unit - clocks[0]) < _DAY for unit in _UNITS)
     # These count from an unknown moment, so only a very close number is taken for their time.
-    since = (abs(number / unit - c) < 60 for unit in (1, 10**9) for c in clocks[1:])  # noqa: PLR2004
+    since = (abs(number / unit - c) < _MINUTE for unit in (1, 10**9) for c in clocks[1:])
+    # A small whole number is more likely a counter than a reading of a monotonic clock.
     return any(near) or ((not number.is_integer() or number > _ADDRESS) and any(since))

@@ -19,6 +19,7 @@ from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -40,7 +41,7 @@ from effactor_interpreters.simulation.exploration.search_loop import SearchOutco
 from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of
-from effactor_interpreters.simulation.reports.facts import FailureFacts
+from effactor_interpreters.simulation.reports.facts import FailureDetails, FailureFacts
 from effactor_interpreters.simulation.reports.failure_page import (
     compare_runs,
     failure_element,
@@ -99,6 +100,7 @@ class Failure(FailureFacts):
         servers: The real servers of the search.
         race: One sentence that names the race; empty if it is unknown.
         command: What replays the failure, if that is not `replay` or `effactor replay`.
+        details: What the reports need besides these texts.
         observe: Runs a token again and notes the effects of its steps, for `html`.
     """
 
@@ -193,6 +195,10 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
         dead_letters=run.dead_letters,
         clients=run.clients,
         servers=run.servers,
+        details=FailureDetails(
+            has_cancellation=run.recorded.has_cancellation,
+            has_late_event=run.recorded.has_late_event,
+        ),
     )
 
 
@@ -436,8 +442,10 @@ def _failure(request: _Request, found: SearchOutcome) -> Failure | None:
     if finding is None:
         return None
     again = partial(observe, request.trials.scenario, finding.run.servers, request.trials.max_steps)
+    failure = failure_of(finding.run, request.trials.scenario)
     failure = replace(
-        failure_of(finding.run, request.trials.scenario),
+        failure,
+        details=replace(failure.details, variable=finding.variable, statements=finding.statements),
         schedule=found.runs,
         schedules=request.schedules,
         strategy=request.strategy,
@@ -505,9 +513,10 @@ def _out_of_reach(needed: dict[TimerName, int], max_delay: float) -> dict[str, f
     least: dict[str, int] = {}
     for (what, source, lasts), delay in sorted(needed.items(), key=lambda each: each[1]):
         place = f" in {short(unnumbered(source))}" if what == TIMEOUT else ""
-        length = "" if what.endswith((" s", " s)")) else f" ({lasts / 1e9:g} s)"
+        # The words for a sleep have its length already.
+        length = "" if what.endswith((" s", " s)")) else f" ({lasts / SECOND:g} s)"
         least.setdefault(f"{unnumbered(what)}{place}{length}", delay)
-    beyond = {name: delay for name, delay in least.items() if delay / 1e9 > max_delay}
+    beyond = {name: delay for name, delay in least.items() if delay / SECOND > max_delay}
     return {name: math.ceil(delay / 1e6) / 1e3 for name, delay in beyond.items()}
 
 

@@ -42,6 +42,7 @@ CHANGED: Final = (
     'process, as with the order of a set of strings (PYTHONHASHSEED); replay with mode="guided" '
     "(effactor replay --guided), which looks for the same events in changed code"
 )
+"""The likely cause if a strict replay does not fit its token."""
 
 
 @overload
@@ -112,11 +113,14 @@ def replay(
     scenario = as_scenario("replay", scenario)
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
+    # Only a strict replay compares the name: a guided one is also for a renamed scenario.
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
     script = recording.script
+    # A token holds no servers, because their URLs may have passwords.
     conditions = replace(recording.conditions, servers=real_servers("replay", servers, reset))
     again = Setup(scenario, recording.seed, max_steps, conditions).repeat
     with guarded():
+        # A guided replay begins so too: if the code has not changed, it is the very same run.
         run = again(Retracing(script, "strict"))
         misfit = _misfit(run, recording)
         if misfit is None:
@@ -125,6 +129,8 @@ def replay(
             return again(Retracing(script, "guided"))
         # A program that has not changed may still do something else each time.
         flaw = difference(run, lambda: again(Retracing(script, "strict")))
+    # The run is not the recorded one, so its own error is no finding; it stays as the cause. A
+    # `NonDeterminism` does not, because the new error says the same.
     cause = run.error
     run.error = flaw or misfit
     run.error.__cause__ = None if isinstance(cause, NonDeterminism) else cause
@@ -136,12 +142,15 @@ def _misfit(run: Run[Any], recording: Recording) -> NonDeterminism | None:
     error = run.error
     if isinstance(error, Livelock):
         return None  # it may have been given fewer steps
+    # The chooser has raised it, at the first choice whose events differ.
     if isinstance(error, NonDeterminism) and run.misaligned:
         return NonDeterminism(error.expected, error.found, likely=CHANGED)
+    # The run has ended before its script, or the scenario has swallowed that error.
     if run.misaligned:
         end = "no failure" if error is None else shown(error)
         expected = f"{run.misaligned} more deviations or faults"
         return NonDeterminism(expected, f"the end of the run, and {end}", likely=CHANGED)
+    # Each deviation has found its events, but other events have happened between them.
     if run.recorded.program != recording.program:
         expected = "the same events as in the recorded run, up to its last deviation or fault"
         return NonDeterminism(expected, "different events before it", likely=CHANGED)

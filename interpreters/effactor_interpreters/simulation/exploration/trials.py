@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Script
+    from effactor_interpreters.simulation.reports.facts import RacingStatement
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.strategies.strategy import Strategy
 
@@ -51,6 +52,8 @@ class ReducedRun:
         passing: The nearest run that passes.
         conflict: The conflict that made it fail, in words; empty if that is not known.
         cause_steps: The numbers of the records of the two statements that `conflict` names.
+        variable: The place that `conflict` names, if it is about one.
+        statements: The two statements that it names, if it is about these.
         runs_in_asyncio_order: If the run has an order of tasks that asyncio does not produce, how
             many runs in asyncio's order found no failure. Else 0.
     """
@@ -62,6 +65,8 @@ class ReducedRun:
     passing: Contrast = NO_CONTRAST
     conflict: str = ""
     cause_steps: tuple[int, ...] = ()
+    variable: str = ""
+    statements: tuple[RacingStatement, ...] = ()
     runs_in_asyncio_order: int = 0
 
 
@@ -91,6 +96,8 @@ class Trials:
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
         """Run one schedule, within `guarded()`."""
+        # Faults are drawn apart from the schedule. A chooser that enumerates has them among its
+        # options instead.
         if getattr(chooser, "draws", False):
             chooser = sampled(chooser, self.conditions, f"{self.seed}:{draw}")
         run = self._run(self.scenario, chooser, draw)
@@ -104,6 +111,7 @@ class Trials:
         """Run a scenario; with a script, its faults happen in place of any that are chosen."""
         conditions = self.conditions if script is None else self.conditions.without_choice()
         setup = Setup(scenario, self.seed + draw, self.max_steps, conditions)
+        # The list is empty until the first run has ended, and its sum is 0 then.
         return setup.run(chooser, script, "places", sum(self.horizon))
 
     def under(self, **conditions: Any) -> Trials:
@@ -191,9 +199,16 @@ class Trials:
                 shown = tuple(sorted({*reduced.relevant, *cause.steps}))
                 reduced = replace(reduced, passing=passing._replace(token=cause.passing_token))
                 return replace(
-                    reduced, relevant=shown, conflict=cause.sentence, cause_steps=cause.steps
+                    reduced,
+                    relevant=shown,
+                    conflict=cause.sentence,
+                    cause_steps=cause.steps,
+                    statements=cause.statements,
                 )
-            return replace(reduced, conflict=conflict_of(failing, rerun))
+            conflict = conflict_of(failing, rerun)
+            if conflict is None:
+                return reduced
+            return replace(reduced, conflict=conflict.sentence, variable=conflict.place)
 
 
 @contextmanager

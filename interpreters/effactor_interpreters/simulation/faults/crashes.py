@@ -70,6 +70,7 @@ class Crashes:
         asks.append(ask)
         if len(asks) > self._most:
             asks[:] = [each for each in asks if not each.reply.is_over]
+            # The limit doubles, so that the cleaning costs a constant time for each ask.
             self._most = _ASKS + 2 * len(asks)
 
     def handles_anew(self, cell: Cell, events: list[Unstashed]) -> None:
@@ -104,9 +105,11 @@ class Crashes:
         family = _family(cell)
         for each in family:
             self._record.used(process(each.front.ref.path))
+        # Read before the crash, which stops these actors.
         in_hand = [envelope for each in family for envelope in _in_hand(each)]
         links = [getattr(each.actor, "__effactor_link__", None) for each in family]
         self.parked += crash(cell)
+        # An actor on a host has a link to it, which goes down with the actor.
         for link in filter(None, links):
             link.kill()
         for held in in_hand:
@@ -136,6 +139,7 @@ class Crashes:
         is_virtual = activation_of(cell) is not None
         bystanders = None
         if cell.state != STOPPED:
+            # Those who watch or join the actor are handed to its new instance.
             bystanders = None if is_virtual else EndObservers(cell)
             self.cut(cell)
         self.crashed.pop(path, None)

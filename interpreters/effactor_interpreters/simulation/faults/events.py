@@ -62,9 +62,11 @@ class Cut:
         """Tell whether messages from one path to another have to wait."""
         if source in self.healed and target in self.healed:
             return False
-        own, other = self._side(source), self._side(target)
+        own = self._side(source)
+        other = self._side(target)
         if own is None or other is None or own == other:
             return False
+        # One way, only the messages from an earlier side to a later one wait.
         return not self.one_way or own < other
 
     def minority(self) -> frozenset[str]:
@@ -127,7 +129,8 @@ class FaultState:
             return True
         if not self.cuts or event.subject is START:
             return False  # an actor is started from its own side
-        source, target = event.source, event.target
+        source = event.source
+        target = event.target
         return any(cut.cuts(source, target) for cut in self.cuts.values())
 
     @property
@@ -136,7 +139,8 @@ class FaultState:
         return self._holds if self.held or self.cuts else None
 
     def _holds(self, envelope: MessageEnvelope) -> bool:
-        source, target = envelope.source, envelope.cell.ref.path
+        source = envelope.source
+        target = envelope.cell.ref.path
         if any(cut.cuts(source, target) for cut in self.cuts.values()):
             return True
         if envelope.event_position is None:
@@ -144,6 +148,7 @@ class FaultState:
         _, number, key = envelope.event_position
         if key in self.held:
             return True
+        # It waits behind an older message of its sender that is held up.
         return self._in_order and any(
             (held.source, held.target) == (source, target) and held.order[1] < number
             for held in self.held.values()
@@ -167,6 +172,7 @@ FEW: Final = 4
 """Actors of which all ways are offered."""
 
 _DRAWN: Final = 3
+"""So many ways are drawn in one step, of more actors."""
 
 
 def _drawn(ways: int, seed: str) -> list[int]:
@@ -180,6 +186,7 @@ def splits(
     """List ways to part actors into two groups. Actors in neither group still reach all."""
     ways = 1 << max(0, len(actors) - 1)  # the last one's side needs no choice
     chosen = list(range(1, ways)) if len(actors) <= FEW else _drawn(ways, seed)
+    # Bit n of a way is the side of the n-th actor.
     for way in chosen:
         one = " ".join(path for n, path in enumerate(actors) if way >> n & 1)
         other = " ".join(path for n, path in enumerate(actors) if not way >> n & 1)
@@ -289,6 +296,7 @@ def _message(about: Any) -> str:
 
 
 _LIKELIEST: Final = 0.5
+"""The highest probability of a fault at one choice."""
 _DECADES: Final = 2.5
 """Between the likeliest and the least likely fault: that one comes late in long runs."""
 _CALM: Final = 0.125
@@ -307,6 +315,8 @@ class Swarm:
         self._chooser = chooser
         self.uniform: Callable[[], float] = random.Random(seed).random  # faults are no secrets
         is_calm = self.uniform() < _CALM
+        # The exponent is drawn, so that rare and frequent faults are both tried. Its square favors
+        # the frequent ones.
         self._probability = 0.0 if is_calm else _LIKELIEST * 10 ** (-_DECADES * self.uniform() ** 2)
         # Without any it would be a calm run, and there are enough of these.
         kept = [kind for kind in kinds if self.uniform() < 0.5]  # noqa: PLR2004 - in or out
@@ -326,6 +336,7 @@ class Swarm:
                 return regular + fault
         if regular == 1 and not self.sees_all:
             return 0
+        # The inner chooser gets the positions that it would have without faults.
         position = self._positions
         self._positions += regular > 1
         return self._chooser(position, options[:regular])

@@ -88,6 +88,7 @@ class FaultOffers:
         if not kinds:
             return
         already = {"pause": self._state.paused, "slow": self._state.slow}
+        # A fault matters just before an event of its actor, and just after one.
         for path in dict.fromkeys(
             [*(event.target for event in options), self._history.last_target]
         ):
@@ -136,12 +137,14 @@ class FaultOffers:
     def _offer_of_replica(self, kind: Kind, process: ReplicaProcess) -> FaultEvent:
         fault = self._offer(kind, process.name).fault
         if kind == "pause_replica":
+            # A shorter pause would let no other replica take over.
             longest_lease = max((lease.seconds for lease in process.leases()), default=0)
             fault = replace(fault, lasting=fault.lasting + round(longest_lease * SECOND))
         return FaultEvent(fault)
 
     def _partitions(self, messages: Sequence[SimulatedEvent]) -> Iterator[FaultEvent]:
         ends = dict.fromkeys(path for event in messages for path in (event.source, event.target))
+        # First each actor against all others, then two groups.
         for path in ends:
             cell = self._participants.cell_at(path)
             if (

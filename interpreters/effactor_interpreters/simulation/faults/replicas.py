@@ -107,6 +107,8 @@ def system_of_event(event: SimulatedEvent) -> System | None:
         return event.timer.system
     if not isinstance(event, WakeUp):
         return None
+    # A handler or task resumes by a method of its own, and stays in its process whoever has woken
+    # it. A plain callback is in the process that has scheduled it.
     resumed: object = getattr(event.callback.function, "__self__", None)
     if isinstance(resumed, Cell):
         return resumed.system
@@ -146,6 +148,8 @@ class Replicas:
         self._wake_ups = wake_ups
         self._loop = loop
         self._crashes = crashes
+        # The replicas in `sim.system`. No fault hits them, but they can take over the runs of
+        # others.
         self._of_scenario: dict[KillableReplica, ReplicaState] = {}
 
     # ------------------------------------------------------------ what belongs to which process
@@ -155,6 +159,7 @@ class Replicas:
         states = self._of_scenario
         if system is not self._participants.system:
             process = self._process_of(system)
+            # The client would wait for ever for a process that is paused.
             self.resume(process)
             states = process.states
         states[replica] = state
@@ -174,6 +179,7 @@ class Replicas:
 
     def name_of(self, event: SimulatedEvent) -> str | None:
         """Name the process in which an event happens, if faults may hit it."""
+        # Each step of a run with faults asks this, and most runs have no replicas.
         system = system_of_event(event) if self.processes else None
         return self.processes[system].name if system in self.processes else None
 
@@ -219,11 +225,15 @@ class Replicas:
         for timer in (*stop.expiries, stop.end):
             if timer is not None:
                 timer.cancel()
+        # They keep their deadlines, so those that became due meanwhile fire at once.
         for timer in stop.timers:
             self._timers.insert(timer)
         for wake_up in stop.wake_ups:
+            # `since` limits how far a timer may run ahead of a ready task, and a pause does not
+            # count.
             wake_up.since = self._clock.nanoseconds
         self._wake_ups.ready += stop.wake_ups
+        # Back into the order in which they became ready, which is that of their numbers.
         self._wake_ups.ready.sort(key=lambda wake_up: wake_up.order[1])
         self._loop.release_callbacks(process.system)
 
@@ -233,11 +243,14 @@ class Replicas:
         self._record.note("fault", "/faults", "/faults", f"the replica {process.name} was killed")
         process.is_killed = True
         stop = self._stop(process)
+        # The loop holds tasks weakly. If one were collected, its `finally` would run.
         stop.suspended += self._loop.unfinished()
         stop.suspended += system.runs
         system.start_nothing_more()
+        # A copy, because a crash removes actors. The children crash with their parents.
         for cell in [cell for cell in system.cells.values() if cell.parent is None]:
             self._crashes.cut(cell)
+        # A client that waits for one of these programs must learn of the kill.
         for run in system.runs:
             error = RuntimeError(f"run_free: the system {quoted(system.name)} was killed")
             if run.fiber.on_end is not None:
@@ -251,6 +264,8 @@ class Replicas:
         """Stop a process, unless it is paused already. Its leases expire if it stays so."""
         if process.system in self.stopped:
             stop = self.stopped[process.system]
+            # The new fault decides when the process continues. Its leases have been running out
+            # since the first.
             if stop.end is not None:
                 stop.end.cancel()
             return stop
@@ -265,6 +280,8 @@ class Replicas:
 
     def _expire(self, process: ReplicaProcess, lease: ExpiringLease) -> None:
         lease.expire()
+        # Other replicas may take over from now on. This process finds out by a timer of its own,
+        # which is held back with all its events until it continues.
         what = f"check of the lease of the replica {process.name}"
         notice = self._scheduler.fault_timer(self._clock.nanoseconds, lease.end, what)
         notice.system = process.system
@@ -282,6 +299,7 @@ class Replicas:
             assert timer.system is not None
             self.stopped[timer.system].timers.append(timer)
         if held:
+            # Out of the queue, they neither fire nor hold up the later timers of other processes.
             queue[:] = [timer for timer in queue if timer.system not in self.stopped]
 
     def _without_stopped(self, wake_ups: list[WakeUp]) -> list[WakeUp]:

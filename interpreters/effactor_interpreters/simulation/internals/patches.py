@@ -90,6 +90,7 @@ class StableSet(set[Any], metaclass=ProxyMeta):
 
     @override
     def __iter__(self) -> Any:
+        # Numbers and texts have no entry, and keep their order, because the sort is stable.
         ordered = sorted(super().__iter__(), key=lambda item: added.get(id(item), 0))
         # The real iterator raises if the set changes meanwhile, which is a bug worth finding.
         return (item for _, item in zip(super().__iter__(), ordered, strict=False))
@@ -141,6 +142,7 @@ class Patches:
     def put(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute."""
         real = getattr(owner, name, None)
+        # A function in C is replaced by one in Python.
         if isinstance(owner, ModuleType) and type(value) is FunctionType is not type(real):
             value = staticmethod(value)  # as the real one, it is no method if a class keeps it
         self._saved.append((owner, name, real, name in vars(owner)))
@@ -252,9 +254,11 @@ class _Holders:
             return
         space = object.__getattribute__(module, "__dict__")  # a lazy module stays unloaded
         before = self._found.get(name)
+        # The same module with as many globals as before is taken to be unchanged.
         if before is not None and before[1] == len(space) and before[0]() is module:
             return
         file = space.get("__file__")
+        # Of the modules without a file, only `__main__` is the user's, as in a notebook.
         if name == "__main__" if file is None else not is_machinery(str(file)):
             names = tuple(n for n, v in space.items() if id(v) in known)
             names += ("set",) if is_wanted_in(space) else ()

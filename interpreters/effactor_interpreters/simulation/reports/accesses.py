@@ -67,6 +67,11 @@ class MemoryPlace(NamedTuple):
     writes: bool
 
 
+def name_in(place: str) -> str:
+    """Return the name in a place: `balance` of `Account.balance`, `rows` of `rows['balance']`."""
+    return place.partition("[")[0].rpartition(".")[2]
+
+
 @cache
 def instructions(code: CodeType) -> dict[int, tuple[ast.expr, str]]:
     """Find the instructions of a function that use places."""
@@ -103,6 +108,7 @@ def _expressions(source: str) -> dict[tuple[int | None, ...], ast.expr]:
             asked = ()
         several: list[Any] = [*asked] if isinstance(asked, list | tuple) else [asked]
         for each in several:
+            # The mark stays on the node, where `places` finds it: `if rows:` reads the items too.
             each.asks_for_items = True
         if isinstance(node, ast.Assert) and node.msg is not None:
             told |= {*ast.walk(node.msg)}
@@ -159,7 +165,8 @@ def _items(
     frame: FrameType, base: ast.expr, keys: list[ast.expr], *, writes: bool
 ) -> Iterator[MemoryPlace]:
     """Name an item of a container, or all: these change, too, when one is added."""
-    held, text = _value(frame, base), _text(frame, base)
+    held = _value(frame, base)
+    text = _text(frame, base)
     if keys and type(held) in _KEYED:
         key = _value(frame, keys[0])
         if type(key) not in _KEYS:
@@ -183,10 +190,12 @@ def _value(frame: FrameType, node: ast.expr) -> Any:
             found: Any = getattr_static(owner, name)
             if isinstance(found, MemberDescriptorType):
                 return found.__get__(owner)  # a slot
+            # A property or another descriptor would run the user's code.
             if getattr_static(found, "__get__", None) is None:
                 return found
         case ast.Subscript(value=base, slice=key):
-            held, index = _value(frame, base), _value(frame, key)
+            held = _value(frame, base)
+            index = _value(frame, key)
             if type(held) is dict and type(index) in _KEYS:
                 return cast("Any", held)[index]
         case _:
@@ -303,7 +312,8 @@ class Accesses:
 
     def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
         """Trace the user's functions, and learn who asks whom."""
-        code, world = frame.f_code, current_world.get()
+        code = frame.f_code
+        world = current_world.get()
         # While the system is made, the generated methods of its dataclasses look like user code.
         if world is None or world.participants.system is None:
             return None
@@ -318,12 +328,15 @@ class Accesses:
         if isinstance(getattr(frame.f_trace, "__self__", None), _Traced):
             return frame.f_trace  # a coroutine resumes
         self._calls[code] += 1
+        # A variable of a closure has no object that owns it, so the function that defines it stands
+        # for the owner, also in the functions nested in that one.
         self._scopes.update(((code, name), code) for name in code.co_cellvars)
         for inner in code.co_consts:
             for name in getattr(inner, "co_freevars", ()):
                 if (code, name) in self._scopes:
                     self._scopes[inner, name] = self._scopes[code, name]
-        outer, path = _active_calls(frame.f_back), world.participants.sender()
+        outer = _active_calls(frame.f_back)
+        path = world.participants.sender()
         call = _Traced(self, self._calls.total(), outer[0].who if outer else short(path))
         step, event = self._arrival
         if (

@@ -45,6 +45,12 @@ _COMPARED: Final = 2_000
 _MANY: Final = 60
 """From more records than this on, rounds are folded although their values differ."""
 
+_USUAL_GAP: Final = 26
+"""Most characters between two columns, unless the terminal is wide."""
+
+_ARROW_ENDS: Final = 4
+"""Characters between two columns that the label of an arrow cannot use."""
+
 
 @dataclass(frozen=True, slots=True)
 class RepeatedRound:
@@ -85,7 +91,9 @@ class Folded:
 
     def notes(self, marks: Mapping[int, str]) -> dict[int, str]:
         """Say the time, what came again and what is marked, by number of the record."""
-        notes = {step: text[3:] for step, text in {**self.remarks(), **marks}.items()}
+        notes = {
+            step: text.removeprefix("<- ") for step, text in {**self.remarks(), **marks}.items()
+        }
         for step, time in _clock(self.records).items():
             notes[step] = f"at {time}: {notes.get(step, '')}".removesuffix(": ")
         return notes
@@ -111,6 +119,7 @@ def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: 
     known: list[int] = []
     for r in records:
         what = brief(r.subject, _COMPARED) if is_equal else type(r.subject).__name__
+        # Records that look the same get the same number. One that must be kept equals no other.
         look = r.step if r.step in kept else (r.kind, r.source, r.target, what)
         known.append(numbers.setdefault(look, len(numbers)))
     folded = Folded()
@@ -120,6 +129,7 @@ def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: 
         folded.records.extend(records[at : at + length])
         end = at + length * rounds
         if rounds > 1:
+            # The first round is drawn, and also the last if their values differ.
             again = RepeatedRound(length, rounds - (1 if is_equal else 2), is_equal)
             folded.again[records[at + length - 1].step] = again
             if not is_equal:  # the latest values may be what the failure is about
@@ -252,6 +262,7 @@ def with_names(text: str, names: Mapping[str, str]) -> str:
         return f"{name(found)} ({found[2].removeprefix(f'{name(found)}/')})"
 
     sub = re.compile(rf"(?<!\w)(/?)({paths})(?![\w/])").sub
+    # If the names would make two tasks look like one, their paths are added.
     return sub(in_full if _ALIKE.match(sub(name, text)) else name, text)
 
 
@@ -263,14 +274,14 @@ def renamed(records: Iterable[TraceRecord], names: Mapping[str, str]) -> tuple[T
     )
 
 
-_ROWS: Final = 24
+_ROWS: Final = 24  # records that are drawn
 _COLUMNS: Final = 6
 _GAP: Final = 12  # least characters between two columns
 _WIDE_GAP: Final = 20  # the same, for more columns than `_COLUMNS`
 _BESIDE: Final = 36  # characters for a remark beside the picture; on a narrow terminal it is below
 DRAWN: Final = 100
 """Characters of a line, if there is no terminal."""
-_NAMED: Final = 3
+_NAMED: Final = 3  # of those who have no column
 _OF_ARROWS: Final = frozenset("-<>|~")
 ARROWS: Final = frozenset({"ask", "tell", "reply", "failure", "start", "started", "stop"})
 SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "io", "crash", "restart", "fault"}
@@ -287,6 +298,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     near = _near(folded.records, marks)
     margin = max((len(time) + 1 for time in _clock(near).values()), default=0)  # for the clock
     free = room - margin
+    # More than the usual columns only where each can be wide, with room for remarks beside them.
     kept = _columns(near, max(min(_COLUMNS, free // _GAP), (free - _BESIDE) // _WIDE_GAP))
     numbers = {record.step: number for number, record in enumerate(events)}
     near.sort(key=lambda record: numbers[record.step])
@@ -298,7 +310,11 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
         return [last]
     near = [record for record in near if {record.source, record.target} <= kept]
     texts = [*map(short, names), *(label(record) for record in near if record.kind in ARROWS)]
-    wanted = max(26, *(len(text) + 4 for text in texts)) if room > DRAWN else 26
+    wanted = (
+        max(_USUAL_GAP, *(len(text) + _ARROW_ENDS for text in texts))
+        if room > DRAWN
+        else _USUAL_GAP
+    )
     gap = max(_GAP, min(wanted, (free - (_BESIDE if room >= DRAWN else 0)) // len(names)))
     place = {path: gap // 2 + i * gap for i, path in enumerate(names)}
     width = gap * len(names)
@@ -310,7 +326,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     for record in near:
         lines += _left_out(numbers[record.step] - after, "earlier" if after == 0 else "other")
         is_arrow = record.kind in ARROWS and record.source != record.target
-        space = abs(place[record.source] - place[record.target]) - 4 if is_arrow else free
+        space = abs(place[record.source] - place[record.target]) - _ARROW_ENDS if is_arrow else free
         text = label(record) if is_arrow else note(record)
         distinct = _distinct(record, near, space) if is_arrow else None
         drawn = _event(record, distinct or text, place, width, free)
@@ -348,6 +364,7 @@ def _near(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[Trac
     anchors.add(len(records) - 1)
     indices = range(len(records))
     far = [len(records)] * len(records)
+    # One pass in each direction finds the distance to the nearest anchor.
     for way in (indices, reversed(indices)):
         distance = len(records)
         for i in way:
@@ -383,7 +400,8 @@ def _row(width: int, texts: dict[int, str]) -> str:
 
 
 def _event(record: TraceRecord, text: str, place: dict[str, int], width: int, room: int) -> str:
-    source, target = place[record.source], place[record.target]
+    source = place[record.source]
+    target = place[record.target]
     row = [" "] * width
     for column in place.values():
         row[column] = "|"
@@ -394,8 +412,9 @@ def _event(record: TraceRecord, text: str, place: dict[str, int], width: int, ro
             text, start = f"{text[2:]} *", target + 1 - len(text)
         row[start : start + len(text)] = text
         return "".join(row[: max(width, start + len(text))])
-    low, high = min(source, target), max(source, target)
-    words = _on_arrow(text, high - low - 4)
+    low = min(source, target)
+    high = max(source, target)
+    words = _on_arrow(text, high - low - _ARROW_ENDS)
     arrow = f"{words:-^{high - low - 2}}"
     row[low + 1 : high] = f"-{arrow[:-1]}>" if source < target else f"<{arrow[1:]}-"
     return "".join(row)

@@ -30,7 +30,6 @@ from effactor_interpreters.simulation.reports.diagram import (
     with_untraced,
 )
 from effactor_interpreters.simulation.sandbox.call_sites import place
-from effactor_interpreters.simulation.scenario.recording import LATE_ENDING
 from effactor_interpreters.simulation.stepping.recursion import in_traceback
 from effactor_interpreters.simulation.world.participants import DURABLE_RUN
 
@@ -55,7 +54,9 @@ def first(record: TraceRecord, other: TraceRecord) -> str:
 
 
 def _happening(record: TraceRecord) -> str:
-    source, target, subject = short(record.source), short(record.target), brief(record.subject)
+    source = short(record.source)
+    target = short(record.target)
+    subject = brief(record.subject)
     match record.kind:
         case "begin" | "wake":
             return f"{target} {note(record).removeprefix('* ')}"
@@ -77,7 +78,7 @@ def _happening(record: TraceRecord) -> str:
             return f"{source}: {sentence(record)}"
 
 
-_DEVIATIONS: Final = 8
+_DEVIATIONS: Final = 8  # that are listed
 _CAUSES: Final = 2  # deviations that stand for the cause
 _ERROR_LINES: Final = 8  # of a finding, at least
 _REPORT_LINES: Final = 24  # of a finding, at most
@@ -85,7 +86,7 @@ _REPLAY: Final = "  replay:  "
 _LABEL: Final = re.compile(r" *(\w+: +)?")
 _NARROWEST: Final = 40  # characters
 _SCREEN: Final = 80  # lines
-_LINE: Final = 400
+_LINE: Final = 400  # characters
 
 
 def explain(failure: FailureFacts, width: int | None = None) -> str:
@@ -106,6 +107,7 @@ def explain(failure: FailureFacts, width: int | None = None) -> str:
     said = [*_finding(error).splitlines(), *_notes(error)]
     never = _never(failure)
     story = [f"  {never}"] if never else _story(failure, width)
+    # The error gets the lines of the screen that the story leaves, less the gap and the dots.
     room = min(_REPORT_LINES, max(_ERROR_LINES, _SCREEN - 2 - len(story)))
     lines = [one_line(line, _LINE) for line in said[:room]]
     lines += ["..."] if len(said) > room else []
@@ -136,6 +138,7 @@ def _story(failure: FailureFacts, width: int | None) -> list[str]:
         lines.append(f"    ... and {len(failure.deviations) - _DEVIATIONS} more")
     lines += _hint(failure)
     needed = _slice(failure)
+    # Each line of the picture is indented by 4.
     room = DRAWN if width is None else max(width, _NARROWEST) - 4
     left_out = sum(record.kind in SHOWN for record in failure.trace)
     left_out -= sum(record.kind in SHOWN for record in needed)
@@ -255,7 +258,7 @@ def _counted(failure: FailureFacts) -> str:
 
 def _hint(failure: FailureFacts) -> list[str]:
     hints: list[str] = []
-    if any(text.endswith(LATE_ENDING) for text in failure.deviations):
+    if failure.details.has_late_event:
         hints.append("if your system is never so late, explore with a smaller max_delay")
     elif "order asyncio" in failure.conditions and any("sleep of" in t for t in failure.deviations):
         hints.append("a sleep stands for work, whose length varies; jitter=0 makes sleeps exact")

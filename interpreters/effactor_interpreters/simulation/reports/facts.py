@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
@@ -11,6 +11,40 @@ from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import RealServers
+
+
+class RacingStatement(NamedTuple):
+    """One of the two statements whose order decides a failure.
+
+    Attributes:
+        text: Its short form; for a commit, that of the write which it makes visible.
+        is_commit: Whether it is a commit, and *text* that of its write.
+    """
+
+    text: str
+    is_commit: bool
+
+    @property
+    def verb(self) -> str:
+        """What its sender did with *text*."""
+        return "committed" if self.is_commit else "ran"
+
+
+@dataclass(frozen=True, slots=True)
+class FailureDetails:
+    """What the sentences of a failure were made from, so that no report has to parse them.
+
+    Attributes:
+        variable: The place that `conflict` names, such as `rows['balance']`; empty for none.
+        statements: The two statements that `conflict` names, in their order; empty for none.
+        has_cancellation: Whether a deviation is a cancellation of `cancel_anywhere`.
+        has_late_event: Whether a deviation has made an event late.
+    """
+
+    variable: str = ""
+    statements: tuple[RacingStatement, ...] = ()
+    has_cancellation: bool = False
+    has_late_event: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,3 +80,4 @@ class FailureFacts:
     servers: RealServers = field(default=NO_SERVERS, repr=False, compare=False)
     race: str = ""
     command: str = ""
+    details: FailureDetails = field(default_factory=FailureDetails, repr=False, compare=False)

@@ -58,6 +58,7 @@ class ComparedRuns(NamedTuple):
 def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
     """Repeat the failing and the passing run; *observe* runs a token."""
     runs = [observe(token) for token in (failure.token, failure.passing_token) if token]
+    # A run that was to pass and fails now must not be drawn as the passing one.
     if runs[-1].error is not None:
         del runs[1:]
     again = runs[0]
@@ -130,6 +131,7 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> Story:
     chosen: set[DiagramStep] = set()
     latest_writes: dict[str, DiagramStep] = {}
     for step in steps.values():
+        # The waits of a deadlock have no record.
         is_endless = step.kind == "wait" and not step.record
         if step.record in marked or step.kind == "crash" or is_endless:
             # What was changed before a cancellation or a fault may be left half done.

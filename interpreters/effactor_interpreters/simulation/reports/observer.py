@@ -184,6 +184,7 @@ class StepObserver(Accesses):
         caller = frame.f_back
         if caller is not None and _is_written_by_user(caller.f_code) and _is_senders(caller, world):
             self._note_site(world, frame, _source_line(caller))
+        # The simulator's own functions are recognized by their code, so they need no hooks.
         if code is _RECORDS:
             self._note_entry(world, frame)
         elif code is _STEPS:
@@ -211,6 +212,7 @@ class StepObserver(Accesses):
         self._end_write()
         given = frame.f_locals
         subject: object = given["subject"]
+        # `Stepper` makes the entry of an event, and has that in a variable of this name.
         event = frame.f_back.f_locals.get("event") if frame.f_back else None
         # A message or timer may have waited, while its sender has reached other lines.
         number = event.order[1] if isinstance(event, MessageArrival | Firing) else sys.maxsize
@@ -293,10 +295,13 @@ class StepObserver(Accesses):
     def _note_use(self, path: str, place: MemoryPlace, frame: FrameType) -> None:
         value = _value_at(place, frame)
         if id(place.owner) in self._hidden or _is_hidden(place):
+            # What is inside of a hidden value is hidden too. Numbers and texts have no inside, and
+            # their `id` may be shared.
             if class_of(value).__hash__ is None or hasattr(value, "__dict__"):
                 self._hidden[id(value)] = value
             return
         is_code = callable(value) or class_of(value) is type(sys)
+        # Each call of a function has its own variables, and they cannot be told apart here.
         is_private = isinstance(place.owner, CodeType) and self._calls[place.owner] > 1
         if is_code or is_private:
             return

@@ -15,7 +15,8 @@ import re
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from effactor_interpreters.simulation.events.events import SCENARIO, Firing, short
+from effactor_interpreters.simulation.events.events import SCENARIO, Firing, is_cancellation, short
+from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.scenario.run import has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
@@ -35,10 +36,13 @@ if TYPE_CHECKING:
 _SENDERS: Final = 6
 """The statements of so many tasks are moved to the end, one task at a time."""
 
-_WRITES: Final = ("INSERT", "UPDATE", "DELETE", "MERGE")
+WRITING_STATEMENTS: Final = ("INSERT", "UPDATE", "DELETE", "MERGE")
 
 _TRANSPORT: Final = re.compile(r"^the name lookup| (?:reached|after waiting for) socket\.")
 """The records of how a driver gets to its server: it looks a name up, or a thread uses a socket."""
+
+OTHER_ORDER_PASSES: Final = "; in the other order, the test passes"
+"""Ends the sentence on two statements."""
 
 
 class _StatementId(NamedTuple):
@@ -73,11 +77,13 @@ class StatementCause(NamedTuple):
 
     Attributes:
         sentence: Says it.
+        statements: The two, in the order that fails.
         steps: The numbers of their records in the failing run.
         passing_token: The token of a run that has them in the other order, and passes.
     """
 
     sentence: str
+    statements: tuple[RacingStatement, ...]
     steps: tuple[int, ...]
     passing_token: str
 
@@ -115,8 +121,9 @@ class _InOrder:
             if isinstance(event, Firing):
                 sleep = index if sleep is None and event.timer.is_work else sleep
             elif _is_ordered(event.subject):
+                # A statement that the order does not have comes first.
                 ranks[index] = self._ranks.get(self._ids.peek(event.subject), -1)
-            elif not (event.is_another_way or event.is_fault or event.key[1] == "cancel"):
+            elif not (event.is_another_way or event.is_fault or is_cancellation(event)):
                 return index
         if not ranks:
             return 0
@@ -163,10 +170,14 @@ def statement_cause(
         swap = _deciding_swap(order, swaps, again, rerun) if swaps and is_in_time() else None
         if swap is not None:
             pair = (swap.earlier, swap.later)
-            earlier, later = (_in_words(swap.failing, each) for each in pair)
-            sentence = f"{earlier} before {later}; in the other order, the test passes"
+            racing = tuple(_as_racing(swap.failing, each) for each in pair)
+            earlier, later = (
+                f"{short(each.task)} {statement.verb} `{statement.text}`"
+                for each, statement in zip(pair, racing, strict=True)
+            )
+            sentence = f"{earlier} before {later}{OTHER_ORDER_PASSES}"
             steps = tuple(statements[each].step for each in pair)
-            return StatementCause(sentence, steps, swap.passing.token)
+            return StatementCause(sentence, racing, steps, swap.passing.token)
     return None
 
 
@@ -198,6 +209,7 @@ def _deciding_swap(
             failing = run
     index = swaps[fails_after]
     earlier, later = _swapped(order, swaps[:fails_after])[index : index + 2]
+    # The steering may have failed, as when a statement waits for a lock.
     if not (_precedes(earlier, later, failing) and _precedes(later, earlier, passing)):
         return None
     return _Swap(earlier, later, failing, passing)
@@ -208,19 +220,19 @@ def _precedes(one: _StatementId, other: _StatementId, run: Run[Any]) -> bool:
     return {one, other} <= statements.keys() and statements[one].step < statements[other].step
 
 
-def _in_words(run: Run[Any], statement: _StatementId) -> str:
-    """Say a statement; and of a commit, which says little, what it makes visible."""
+def _as_racing(run: Run[Any], statement: _StatementId) -> RacingStatement:
+    """Describe a statement; and of a commit, which says little, what it makes visible."""
     statements = _statements(run)
     record = statements[statement]
     if record.subject.text.upper() == "COMMIT":
         own = [each for each in statements.values() if each.source == record.source]
         for before in reversed(own[: own.index(record)]):
             text: str = before.subject.text
-            if text.upper().startswith(_WRITES):
-                return f"{short(record.source)} committed `{text}`"
+            if text.upper().startswith(WRITING_STATEMENTS):
+                return RacingStatement(text, is_commit=True)
             if text.upper().startswith(("BEGIN", "COMMIT", "ROLLBACK")):
                 break
-    return str(record.subject)
+    return RacingStatement(record.subject.text, is_commit=False)
 
 
 def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]:

@@ -13,6 +13,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from effactor.errors import Deadlock
 from effactor.traces._sequence import duration
+from effactor_interpreters.simulation.reports.accesses import name_in
+from effactor_interpreters.simulation.reports.statement_order import (
+    OTHER_ORDER_PASSES,
+    WRITING_STATEMENTS,
+)
 from effactor_interpreters.simulation.sandbox.call_sites import place
 
 if TYPE_CHECKING:
@@ -23,17 +28,17 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 _ROOM: Final = 36  # characters of a message in the sentence
-_COMPARED: Final = 400  # steps on one actor or variable that are compared in pairs
-_WRITES: Final = ("INSERT", "UPDATE", "DELETE", "MERGE")
-_STATEMENTS: Final = re.compile(
-    r".+? (?P<early_verb>ran|committed) `(?P<early>.*)` before "
-    r".+? (?P<late_verb>ran|committed) `(?P<late>.*)`(?P<end>; .+)"
+_WAIT_ROOM: Final = 80  # the same for a wait, whose label is a sentence
+_NO_RECORD: Final = (
+    0  # the record of a step that is not in the trace, such as the use of a variable
 )
+_COMPARED: Final = 400  # steps on one actor or variable that are compared in pairs
 _TIMEOUTS: Final = ("timeout", "time limit", "a timer")
+"""How the labels of timers begin that limit a wait."""
 
 
 class Mention(NamedTuple):
-    """A step in a sentence. *text* is code, such as its message; it may be empty."""
+    """A step in a sentence. *text* is code, such as its message; empty for a bare number."""
 
     step: DiagramStep
     text: str
@@ -70,15 +75,17 @@ def story_of(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) ->
     """Find the story of a search's failure. *passing* is empty if no passing run is known."""
     steps = list(failing.values())
     story = _deadlock(failure, steps) or _statements(failure, steps)
-    is_cancelled = any(" was cancelled " in text for text in failure.deviations)
-    if story is not None or failure.faults or is_cancelled:
+    # After a fault or a cancellation, steps that have changed places are only its consequence.
+    if story is not None or failure.faults or failure.details.has_cancellation:
         return story
     return _late_message(failing, passing) or _swap(failure, failing, passing)
 
 
 def _mention(step: DiagramStep, others: Iterable[DiagramStep] = ()) -> Mention:
     unlike: list[ValueSnapshot] = [other.label for other in others]
-    return Mention(step, step.label.text(80 if step.kind == "wait" else _ROOM, unlike=unlike))
+    return Mention(
+        step, step.label.text(_WAIT_ROOM if step.kind == "wait" else _ROOM, unlike=unlike)
+    )
 
 
 def _in_order(
@@ -95,8 +102,24 @@ def _last(steps: Iterable[DiagramStep]) -> DiagramStep | None:
 # ---------------------------------------------------------------- two steps have changed places
 
 
+class _Likelihood(NamedTuple):
+    """The signs that a swap is the cause of a failure. Swaps are ranked by them, in this order.
+
+    Attributes:
+        is_conflict: It is on the variable that `conflict_of` has confirmed by further runs.
+        is_checked: It is on a variable that the failing line looks at.
+        is_relevant: The failure depends on both steps.
+        changes_outcome: One of them has another reply or effect in the passing run.
+    """
+
+    is_conflict: bool
+    is_checked: bool
+    is_relevant: bool
+    changes_outcome: bool
+
+
 def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
-    relevant = {0, *failure.relevant}
+    relevant = {_NO_RECORD, *failure.relevant}
     swaps = [
         pair
         for pair in _swaps(failing, passing)
@@ -104,22 +127,25 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
     ]
     if not swaps:
         return None
-    # Of several swaps, that on what the failing line looks at is the likeliest cause.
-    checked = set(re.findall(r"\w+", place(failure.error).partition(": ")[2].partition(', "')[0]))
+    _, _, failing_line = place(failure.error).partition(": ")
+    condition, _, _ = failing_line.partition(', "')  # without the message of an assertion
+    checked = set(re.findall(r"\w+", condition))
 
-    def is_doubtful(pair: tuple[StepKey, StepKey]) -> tuple[bool, ...]:
-        resource = failing[pair[0]].resource
-        is_variable = failing[pair[0]].record == 0
-        return (
-            not (is_variable and f" {resource} " in failure.conflict),
-            not (is_variable and resource.partition("[")[0].rpartition(".")[2] in checked),
-            any(failing[key].record not in relevant for key in pair),
-            all(_outcome(failing[key]) == _outcome(passing[key]) for key in pair),
+    def likelihood(pair: tuple[StepKey, StepKey]) -> _Likelihood:
+        first = failing[pair[0]]
+        is_variable = first.record == _NO_RECORD
+        return _Likelihood(
+            is_conflict=is_variable and first.resource == failure.details.variable,
+            is_checked=is_variable and name_in(first.resource) in checked,
+            is_relevant=all(failing[key].record in relevant for key in pair),
+            changes_outcome=any(_outcome(failing[key]) != _outcome(passing[key]) for key in pair),
         )
 
-    early, late = (failing[key] for key in min(swaps, key=is_doubtful))
+    early, late = (failing[key] for key in max(swaps, key=likelihood))
     steps = [step for step in failing.values() if step.shares_resource(early)]
     at = steps.index(early)
+    # The usual race is a check and an act of one sender, with the step of another between them. So
+    # the check is shown too, and what the other wrote next.
     before = _last(step for step in steps[:at] if step.source == late.source)
     writes = (step for step in steps[at + 1 :] if step.changes or step.kind == "write")
     after = next((step for step in writes if step.source == early.source), None)
@@ -169,6 +195,7 @@ def _late_message(failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
         return None
     at = steps.index(timer)
     who = Participant(timer.source)
+    # `_StepMaker` puts the message that a timer has beaten directly behind that timer.
     late = next((step for step in steps[at + 1 : at + 2] if step.is_late), None)
     asked = _unanswered_ask(timer.source, steps[:at])
     parts: list[SentencePart] = ["the ", Mention(timer, ""), "timeout of ", who, " expired"]
@@ -225,14 +252,17 @@ def _deadlock(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | No
     for wait in circle:
         parts += [", and " if wait is circle[-1] else ", "] if parts else []
         parts += [Participant(wait.source), " ", Mention(wait, ""), wait.label.head]
+        # A wait has a remark only if somebody holds what it waits for.
         if wait.remark:
             parts += [", which ", Participant(wait.target), " holds"]
         elif wait.target not in wait.label.head:
             parts += [" from ", Participant(wait.target)]
         earlier = steps[: steps.index(wait)]
         own = [step for step in earlier if step.source == wait.source]
+        # The statement that waits, and the one before it, which has probably taken a lock.
         chosen += [step for step in own if step.kind == "statement"][-2:]
         chosen += _held_locks(own)
+        # For an actor, the message that it is handling.
         chosen.append(_last(s for s in earlier if s.resource == wait.source))
     return Story(parts, _in_order(chosen, steps))
 
@@ -263,31 +293,31 @@ def _held_locks(steps: Iterable[DiagramStep]) -> list[DiagramStep]:
 
 
 def _statements(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | None:
-    """Use the sentence of `statement_cause`, which has tried both orders."""
+    """Tell of the two statements that `statement_cause` has tried in both orders."""
     pair = [step for step in steps if step.record in failure.cause_steps]
-    said = _STATEMENTS.fullmatch(failure.conflict)
-    if len(pair) != len(failure.cause_steps) or not pair or said is None:
+    statements = failure.details.statements
+    if not statements or len(pair) != len(statements):
         return None
     parts: list[SentencePart] = []
     chosen: list[DiagramStep | None] = [*pair]
-    for step, which in zip(pair, ("early", "late"), strict=True):
+    for step, statement in zip(pair, statements, strict=True):
         own = [other for other in steps if other.source == step.source]
         at = own.index(step)
         parts += [Participant(step.source), " "]
-        if said[f"{which}_verb"] == "committed":
+        if statement.is_commit:
             write = _last(filter(_is_write, own[:at]))
-            parts += [Mention(step, ""), "committed ", Mention(write or step, said[which])]
+            parts += [Mention(step, ""), "committed ", Mention(write or step, statement.text)]
         else:
             write = next(filter(_is_write, own[at:]), None)
-            parts += ["ran ", Mention(step, said[which])]
-        parts.append(" before " if which == "early" else said["end"])
+            parts += ["ran ", Mention(step, statement.text)]
+        parts.append(" before " if step is pair[0] else OTHER_ORDER_PASSES)
         # In a lost update, both have made the same read.
         chosen += [write, next((other for other in own if other.shape == pair[0].shape), None)]
     return Story(parts, _in_order(chosen, steps))
 
 
 def _is_write(step: DiagramStep) -> bool:
-    return step.kind == "statement" and step.label.head.upper().startswith(_WRITES)
+    return step.kind == "statement" and step.label.head.upper().startswith(WRITING_STATEMENTS)
 
 
 # ---------------------------------------------------------------- crashes

@@ -51,6 +51,7 @@ def _discards_new_program(frame: FrameType) -> bool:
     """Tell whether the value that a frame drops now is a program that a call has just built."""
     code = frame.f_code
     participants = current_participants.get()
+    # Each instruction has two bytes, of which the first is its opcode.
     earlier_instructions = code.co_code[: frame.f_lasti : 2].rstrip(b"\0")  # zeros are caches
     if participants is None or not opname[earlier_instructions[-1]].startswith("CALL"):
         return False

@@ -66,6 +66,7 @@ class _AddressInfo(tuple[Any, ...]):
 
 
 def _lookup(network: sockets.Network, host: Any, port: Any, *more: int) -> list[Any]:
+    # The arguments that were left out are 0.
     family, kind, proto, flags, *_ = *more, 0, 0, 0, 0
     flags &= ~socket.AI_ADDRCONFIG  # it depends on the machine
     try:
@@ -78,6 +79,7 @@ def _lookup(network: sockets.Network, host: Any, port: Any, *more: int) -> list[
         is_6 = family == socket.AF_INET6
         host = "::1" if is_6 else "127.0.0.1"
         if not f".{name}".endswith(".localhost") and name != socket.gethostname().lower():
+            # An address from a reserved range, which is the same for this name in every run.
             number = crc32(name.encode()).to_bytes(4)
             host = f"2001:db8::{number.hex(':', 2)}" if is_6 else "240.{}.{}.{}".format(*number)
             network.names[str(_getaddrinfo(host, 0)[0][4][0])] = name
@@ -107,6 +109,7 @@ def _pair(_network: sockets.Network, family: int | None = None, *args: Any, **kw
 
 
 def _new(cls: Any, *args: Any, fileno: Any = None, **_kwargs: Any) -> Any:
+    # `fileno` is the fourth parameter of `socket`.
     fileno = args[3] if args[3:] else fileno
     if is_simulated() and (fileno is None or fileno >= sockets.FIRST_FD):
         if fileno is not None or not (cls is _Socket or issubclass(cls, sockets.MemorySocket)):
@@ -124,6 +127,7 @@ def _select_in_memory(
 ) -> Any:
     """Stand for `select.select`: httpcore asks so whether a server has closed a connection."""
     ours = [network.sockets.get(_fd(each)) for each in (*read, *write, *other)]
+    # Only real files, which the simulator leaves alone.
     if not any(ours):
         return _select(read, write, other, timeout)
     if not all(ours):

@@ -96,6 +96,15 @@ _SPLITS: Final = 12
 _ANY: Final[dict[int, str]] = {AF_INET: "0.0.0.0", AF_INET6: "::"}  # noqa: S104 - in memory
 _MAPPED: Final = "::ffff:"
 
+_TRANSFER: Final = 0.001
+"""Seconds that a packet takes once packets have long kept the clock still."""
+
+_SLOW_TRANSFER: Final = 0.25
+"""The same in the last quarter of a run's steps."""
+
+_BUSY_PART: Final = 10
+"""Packets take time after they have kept the clock still for `max_steps` divided by this."""
+
 
 def _failure(code: int) -> OSError:
     return OSError(code, os.strerror(code))
@@ -178,7 +187,8 @@ class Network(SelectSelector):
         self.outside: dict[object, Callable[[MemorySocket, object], Gateway]] = {}
         self.files: list[str] = []
         self.splits: int = _SPLITS
-        self._fds, self._ports = count(FIRST_FD), cycle(_PORTS)
+        self._fds = count(FIRST_FD)
+        self._ports = cycle(_PORTS)
         self._busy_until = self._busy_since = -1  # a time, and a step
         self._collects = gc.isenabled()
         if not record.has_ended:  # else `end` may never come
@@ -203,7 +213,8 @@ class Network(SelectSelector):
         """Let one of them arrive. Once packets have long kept the clock still, they take time."""
         ways: dict[Any, Any] = {each: partial(self._arrive, fd, each) for each in packets}
         if self.clock.nanoseconds > self._busy_until:
-            self._busy_until, self._busy_since = self.clock.nanoseconds, self.counters.steps
+            self._busy_until = self.clock.nanoseconds
+            self._busy_since = self.counters.steps
         if gateway is None:
             arrive = partial(
                 self._scheduler.expect, self._participants.sender(), SCENARIO, ways, prompt=True
@@ -212,10 +223,14 @@ class Network(SelectSelector):
             arrive = partial(
                 self._scheduler.expect, gateway.sender, gateway.path, ways, prompt=True
             )
-        if self.counters.steps - self._busy_since < self.counters.max_steps // 10:
+        if self.counters.steps - self._busy_since < self.counters.max_steps // _BUSY_PART:
             arrive()
         else:  # near the limit of steps, longer: a loop may be waiting for a distant timer
-            seconds = 0.001 if self.counters.steps < self.counters.max_steps * 3 // 4 else 0.25
+            seconds = (
+                _TRANSFER
+                if self.counters.steps < self.counters.max_steps * 3 // 4
+                else _SLOW_TRANSFER
+            )
             self._busy_until = self._scheduler.call_later(
                 seconds, arrive, "transfer of a packet"
             ).when
@@ -269,11 +284,15 @@ class MemorySocket(socket.socket):
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: None = None
     ) -> None:
-        family, no_wait = AF_INET if family == -1 else family, getattr(socket, "SOCK_NONBLOCK", 0)
+        family = AF_INET if family == -1 else family
+        no_wait = getattr(socket, "SOCK_NONBLOCK", 0)
         if family not in {*_ANY, AF_UNIX} or type not in {-1, SOCK_STREAM, SOCK_STREAM | no_wait}:
             raise escape("a socket for UDP, or any other than TCP and Unix streams,")
-        self.family, self.proto = socket.AddressFamily(family), max(proto, 0)
-        self._io_refs, self._closed = 0, False
+        self.family = socket.AddressFamily(family)
+        self.proto = max(proto, 0)
+        self._io_refs = 0
+        self._closed = False
+        # A larger type has the flag `SOCK_NONBLOCK`.
         self._timeout = 0.0 if type > SOCK_STREAM else socket.getdefaulttimeout()
         self._options: dict[tuple[int, int], Any] = {**_BUFFERS}
         self._unread = bytearray()
@@ -296,6 +315,8 @@ class MemorySocket(socket.socket):
 
     def _is_late(self) -> bool:
         network = self._network
+        # The clock has moved although the packet has not arrived: it is late, and hidden from
+        # `recv`.
         is_overdue = bool(self._news) and self._sent_at < network.clock.nanoseconds
         return is_overdue and self._timeout == 0 and network.max_delay > 0
 
@@ -303,7 +324,8 @@ class MemorySocket(socket.socket):
         return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
 
     def _room(self) -> int:
-        peer, own = self._peer(), int(self._options[SOL_SOCKET, SO_SNDBUF])
+        peer = self._peer()
+        own = int(self._options[SOL_SOCKET, SO_SNDBUF])
         return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) if peer else own
 
     def ready(self) -> int:
@@ -316,6 +338,7 @@ class MemorySocket(socket.socket):
     def _watchers(self) -> list[Any]:
         """List the handles of its reader and writer, if they are ready."""
         key = self._network.get_map().get(self._fd) if self._fd >= 0 else None
+        # asyncio keeps the handles of reader and writer as a pair in the data of the key.
         events = enumerate((EVENT_READ, EVENT_WRITE))
         return [key.data[n] for n, event in events if key and key.events & event & self.ready()]
 
@@ -323,12 +346,16 @@ class MemorySocket(socket.socket):
         """Expect an arrival if there is news, or if its reader or writer is ready."""
         if self._is_expecting or self._fd < 0 or not (self._news or self._watchers()):
             return
-        self._is_expecting, network, size, cuts = True, self._network, self._in_flight, [""]
+        self._is_expecting = True
+        network = self._network
+        size = self._in_flight
+        cuts = [""]
         # To split the replies of a real server would test its driver, and not the user's code.
         may_split = size > 1 and self.family != AF_UNIX and self._gateway is None
         if may_split and network.max_delay > 0:
             network.record.left_out["other ways to split packets"] = None
             if network.splits > 0 and self._sent_at >= 0:
+                # In a very short packet, the further cuts would be the same.
                 cuts = list(_CUTS)[:size]
         network.expect(self._fd, [Packet(cut, self._words(), size) for cut in cuts], self._gateway)
 
@@ -429,8 +456,10 @@ class MemorySocket(socket.socket):
         """Tell whether its name is *address*, or stands for all addresses of this host."""
         if self.family == AF_UNIX or isinstance(address, str | bytes):
             return bool(self._name == address)
-        own, host = self._name[0], address[0].removeprefix(_MAPPED)
+        own = self._name[0]
+        host = address[0].removeprefix(_MAPPED)
         takes_6 = own == _ANY[AF_INET6]
+        # A socket at `::` also takes IPv4, unless it has the option against that.
         takes_4 = takes_6 and not self._options.get((socket.IPPROTO_IPV6, socket.IPV6_V6ONLY))
         is_local = (takes_4 or own == _ANY[AF_INET]) and host.startswith(("127.", "0."))
         is_own = own == host or is_local or (takes_6 and host == "::1")
@@ -442,9 +471,12 @@ class MemorySocket(socket.socket):
         if self.family != AF_UNIX and not name[1]:
             used = {each._name[1] for each in others if each.family != AF_UNIX}
             name = (name[0], next(n for n in self._network._ports if n not in used), *name[2:])
-        before, self._name = self._name, name
+        before = self._name
+        self._name = name
         for other in others:
             if other._is_bound and (other._answers(name) or self._answers(other._name)):
+                # Two sockets share an address only if both have the option. `SO_REUSEADDR` does not
+                # help against one that listens.
                 sharing = [getattr(socket, "SO_REUSEPORT", 0)]
                 sharing += [socket.SO_REUSEADDR] if other._backlog is None else []
                 keys = [(SOL_SOCKET, option) for option in sharing]
@@ -468,7 +500,8 @@ class MemorySocket(socket.socket):
     def listen(self, _backlog: int = 0, /) -> None:
         self._check()
         self._take_name(self._name)
-        self._is_bound, self._backlog = True, self._backlog or []
+        self._is_bound = True
+        self._backlog = self._backlog or []
 
     def accept(self) -> tuple[socket.socket, Any]:
         self._check(errno.EINVAL if self._backlog is None else 0)
@@ -486,14 +519,17 @@ class MemorySocket(socket.socket):
         self._check()
         if self._peer_fd >= 0:
             return errno.EISCONN
-        network, address = self._network, self._address(address)
+        network = self._network
+        address = self._address(address)
         if self.family != AF_UNIX:
-            loopback, unknown = "127.0.0.1" if "." in address[0] else "::1", _ANY[self.family]
+            loopback = "127.0.0.1" if "." in address[0] else "::1"
+            unknown = _ANY[self.family]
             if address[0] == unknown:
                 address = self._address((loopback, address[1]))
             host = loopback if self._name[0] == unknown else self._name[0]
             self._take_name(self._address((host, self._name[1])))
-        self._server, code = network.label(address), errno.ECONNREFUSED
+        self._server = network.label(address)
+        code = errno.ECONNREFUSED
         bound = (each for each in network.sockets.values() if each._is_bound)
         found = [each for each in bound if each._backlog is not None and each._answers(address)]
         lead_outside = network.outside.get(address if self.family == AF_UNIX else address[:2])
@@ -506,6 +542,7 @@ class MemorySocket(socket.socket):
                 found[0]._admit(self, address)
             elif lead_outside is not None:
                 self._gateway = lead_outside(self, address)
+        # A non-blocking connect over TCP reports its result later, through `SO_ERROR`.
         if self._timeout != 0 or self.family == AF_UNIX:
             return code
         self._error = code
@@ -528,7 +565,8 @@ class MemorySocket(socket.socket):
     def join(self, other: MemorySocket) -> None:
         """Connect it with another one."""
         for end, peer in ((self, other), (other, self)):
-            end._peer_fd, end._peer_name = peer._fd, end._address(peer._name)
+            end._peer_fd = peer._fd
+            end._peer_name = end._address(peer._name)
             end._can_send = end._can_receive = True
 
     def _reset(self) -> None:
@@ -553,6 +591,7 @@ class MemorySocket(socket.socket):
         self._network.record.used()
         self._network.sockets.pop(self._fd, None)
         if peer := self._peer():
+            # As in TCP, to close with unread data resets the connection.
             if self._unread or self._options.get((SOL_SOCKET, socket.SO_LINGER)) == _NO_LINGER:
                 peer._reset()
             else:
@@ -570,19 +609,24 @@ class MemorySocket(socket.socket):
             raise escape("socket.send with MSG_OOB")
         self._block_thread("send", EVENT_WRITE)
         # No view in a variable: a traceback would keep it, and lock the caller's buffer.
-        peer, size = self._peer(), memoryview(data).nbytes
+        peer = self._peer()
+        size = memoryview(data).nbytes
         is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
         self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
+        # A blocking send on the loop's thread could not wait for more room, so all must fit.
         if self._room() < (1 if self._timeout == 0 or self._blocks_thread() else size):
             raise self._would_block("send")
         sent = bytes(memoryview(data).cast("B")[: self._room()])
         if sent and peer:
             lost = self._network.fault("reset", self._server, "", "half")
+            # With the fault `reset`, nothing or the first half arrives before the connection
+            # breaks.
             if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
                 peer._tell("data", arrives)
             if lost is not None:
                 peer._reset()
                 self._reset()
+        # The other end is closed: the first send succeeds, and causes a reset.
         elif sent:
             self._reset()
         return len(sent)
@@ -630,7 +674,9 @@ class MemorySocket(socket.socket):
         self._check()
         known = {socket.SO_TYPE: self.type, socket.SO_ACCEPTCONN: int(self._backlog is not None)}
         if (level, option) == (SOL_SOCKET, socket.SO_ERROR):
-            known[option], self._error = self._error, 0
+            # Reading the error clears it.
+            known[option] = self._error
+            self._error = 0
         value = self._options.get((level, option), known.get(option, 0) * (level == SOL_SOCKET))
         if size and not isinstance(value, bytes):  # such as the credentials of the peer
             raise escape(f"socket.getsockopt({level}, {option}, {size})")

@@ -155,6 +155,7 @@ _MULTICAST: Final = 1 << 40
 """The bit that tells a node number drawn at random from that of a network card (6.10)."""
 
 _SEED_BITS: Final = 256
+"""Drawn for a generator that would take its seed from the operating system."""
 
 _generator: Any = random._inst  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
 _seed_generator: Any = Generator.seed
@@ -242,6 +243,7 @@ def _seed_module(real: Any, chance: Randomness, a: Any = None, version: int = 2)
 def _uuid1(chance: Randomness, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
     draw = chance.generator("entropy").getrandbits
     # Time stands still within a step: chance alone tells its UUIDs apart.
+    # The widths of the fields are those of RFC 9562, 5.1.
     node = draw(48) | _MULTICAST if node is None else node
     clock_seq = draw(14) if clock_seq is None else clock_seq
     clocks = current_clocks.get()

@@ -23,6 +23,7 @@ from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _SHOWN: Final = 8
+"""So many dead letters, leaked actors or failures are listed."""
 
 
 def name_of(predicate: Any) -> str:
@@ -161,6 +162,7 @@ class Oracles:
         allowed = _paths("sim.no_leaks", besides, "besides")
 
         def left() -> list[str]:
+            # With the slash, `/shop` covers its children and not `/shop2`.
             kept = tuple(f"{path}/" for path in (*self._spawned, *allowed))
             cells = [cell for s in self._world.participants.systems for cell in s.cells.values()]
             return [cell.full_path for cell in cells if not f"{cell.ref.path}/".startswith(kept)]
@@ -188,6 +190,7 @@ class Oracles:
                 without a handler that were sent with `tell`. `MessageChanged` allows messages that
                 were changed after they were sent.
         """
+        # A call without arguments is refused by the same error.
         for each in errors or (None,):
             if not (isinstance(each, type) and issubclass(each, BaseException)):  # pyright: ignore[reportUnnecessaryIsInstance]
                 raise TypeError(

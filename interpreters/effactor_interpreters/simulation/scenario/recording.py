@@ -17,7 +17,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import STASHED
 from effactor_interpreters.runtime.system.child_stream import StartChild
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.events.events import MessageArrival, short
+from effactor_interpreters.simulation.events.events import MessageArrival, is_cancellation, short
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable
@@ -98,6 +98,16 @@ class RecordedChoices:
         return tuple(each.step for each in self._world.options.deviations)
 
     @property
+    def has_cancellation(self) -> bool:
+        """Whether the run has cancelled a task for `cancel_anywhere`."""
+        return any(is_cancellation(each.event) for each in self._world.options.deviations)
+
+    @property
+    def has_late_event(self) -> bool:
+        """Whether a deviation has made an event late, as reports tell them."""
+        return any(each.late for each in self._world.options.told())
+
+    @property
     def fault_steps(self) -> tuple[int, ...]:
         """The numbers of the records of the faults that were not planned."""
         return tuple(fault.step for fault in self._world.fault_history.unplanned)
@@ -106,12 +116,15 @@ class RecordedChoices:
     def program(self) -> int:
         """Fingerprint of the program, as far as its deviations and faults depend on it."""
         world = self._world
+        # Only what precedes the last deviation or fault counts. So a token stays valid if the code
+        # after that changes.
         marks = list(self.deviating_steps[-1:])
         faults = self.script.faults
         if faults:
             noted = enumerate(world.record.entries, 1)
             marks += [number for number, entry in noted if entry.kind in {"crash", "fault"}][-1:]
         decided = world.record.entries[: max(marks) - 1] if marks else []
+        # These faults are found by the number of an effect, so all effects of their actors count.
         counted = {f.target for f in faults if f.place in {"before effect", "after effect"}}
         return _fingerprint(decided, counted)
 
@@ -152,9 +165,6 @@ def _fingerprint(entries: Iterable[RecordEntry], counted: Container[str] = ()) -
     return done & 0xFFFF
 
 
-LATE_ENDING: Final = " s late"
-"""How the words for a deviation end if it has made an event late."""
-
 _LONG_HELD: Final = 8
 """From so many steps on, a report says for how long an event was held back."""
 
@@ -169,7 +179,7 @@ def deviation_in_words(deviation: ToldDeviation) -> str:
     event = deviation.event
     order = _order_in_words(event, deviation.overtaken)
     if deviation.late:
-        return f"{order}, which was {deviation.late:g}{LATE_ENDING}"
+        return f"{order}, which was {deviation.late:g} s late"
     if deviation.held_for >= _LONG_HELD and not event.is_another_way:
         return f"{order}, which was held back for {deviation.held_for} steps"
     return order

@@ -95,7 +95,8 @@ class Run(Generic[A]):
     @property
     def token(self) -> str:
         """The token that replays this run."""
-        world, made = self._world, self.recorded
+        world = self._world
+        made = self.recorded
         run = self._scenario, world.seed, world.conditions
         return Recording(*run, made.script, made.program).encode()
 

@@ -69,6 +69,7 @@ FROM pg_attrdef JOIN pg_class ON pg_class.oid = adrelid GROUP BY relname
 """
 _INSERT: Final = re.compile(r"(?i)\b(?:insert\s+into|copy)\s+(?:\S+\.)?\"?(\w+)")
 _DEADLOCK: Final = "40P01"
+"""The SQLSTATE `deadlock_detected`."""
 _SHOWN: Final = 2
 """So many statements of one request are shown."""
 
@@ -196,6 +197,7 @@ class PostgresLink(ServerLink):
                 return None
             messages.append(message)
             following = bytes(self.from_client[message.end : message.end + 1])
+            # If a Sync follows the end of COPY, it belongs to the same request.
             ends_copy = message.kind in wire.COPY_ENDS and following != wire.SYNC
             if message.kind in wire.FLUSHES or ends_copy:
                 return self._request_of(messages)
@@ -207,6 +209,7 @@ class PostgresLink(ServerLink):
         if data.startswith(TLS_HANDSHAKE):
             raise escape("TLS to Postgres", WITHOUT_TLS)
         size = int.from_bytes(data[:4])
+        # It begins with its length and a code, of four bytes each.
         if len(data) < max(size, 8):
             return None
         message = bytes(data[:size])
@@ -214,6 +217,7 @@ class PostgresLink(ServerLink):
         code = int.from_bytes(message[4:8])
         if code in wire.ENCRYPTION_CODES:
             self._postgres.has_refused_tls = True
+            # The server's "no", after which a client may continue without encryption.
             self.end.send(b"N")
             return None
         if code == wire.CANCEL_CODE:
@@ -331,9 +335,11 @@ class PostgresLink(ServerLink):
             case _:
                 pass
         if message.kind == wire.READY:
+            # The other states are in a transaction, and in one that has failed.
             self._is_idle = message.body == b"I"
         elif message.kind == wire.COMMAND_COMPLETE:
             self._is_idle = False  # until the next Sync says otherwise
+        # Each entry holds all the letters that can end its reply.
         if due and message.kind in due[0]:
             due.popleft()
 

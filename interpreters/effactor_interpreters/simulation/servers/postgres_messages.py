@@ -56,6 +56,7 @@ LOGIN_CONTINUES: Final = frozenset((0, 12))
 SYNC_MESSAGE: Final = SYNC + (4).to_bytes(4)
 
 _HEAD: Final = 5
+"""Bytes before the body: the kind, and a length that counts itself."""
 _INTEGERS: Final = frozenset((20, 21, 23))
 """The ids of the types bigint, smallint and integer."""
 
@@ -109,6 +110,8 @@ def read_types(body: bytes) -> Sequence[int]:
 
 def read_parameters(body: bytes, types: Sequence[int]) -> list[int | None]:
     """Read the parameters of `BIND`, from after its two names; None for all but integers."""
+    # A count and the formats, then a count and the values, each after its length. No format means
+    # text, and a single one holds for all values.
     formats = struct.unpack_from(f"!{int.from_bytes(body[:2])}h", body, 2) or (0,)
     offset = 4 + 2 * int.from_bytes(body[:2])
     parameters: list[int | None] = []

@@ -66,6 +66,7 @@ _SUBSCRIBING: Final = frozenset(("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONIT
 _ROUTINE: Final = frozenset(("AUTH", "CLIENT", "HELLO", "PING", "QUIT", "SELECT"))
 _TRANSACTION_ENDS: Final = frozenset(("EXEC", "DISCARD", "RESET"))
 _BLOCKED: Final = re.compile(rb"\bid=(\d+) .* flags=\w*b")
+"""In a line of CLIENT LIST, the flag `b` marks a client that is blocked."""
 _SHOWN: Final = 4
 """So many commands of one transaction are shown."""
 
@@ -206,6 +207,7 @@ class RedisLink(ServerLink):
             timeout = -1  # the server says what is wrong with it
         if timeout > 0:
             words[timeout_index] = b"0"
+        # The commands of streams count milliseconds, the others seconds.
         self._timeout = timeout / 1000 if command.name.startswith("X") else timeout
         self.may_block = True
         if not self.client_id:

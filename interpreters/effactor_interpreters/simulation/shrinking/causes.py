@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 
 
 _SHARED: Final = frozenset(("process", "coordination", "inbox"))
+"""The kinds of objects through which one step can influence a later one."""
 
 
 class _FootprintsWithRecords(Footprints):
@@ -115,8 +116,10 @@ def relevant(
         found.add(index)
         todo.add(steps[index].cause)
         todo.update(latest[index])
+    # From steps to records: a step has all records up to the first of the next step.
     begins = sorted(watching.starts.values())
     ends = dict(zip(begins, [*begins[1:], len(everything)], strict=True))
+    # What precedes the first step is the set-up of the scenario.
     kept = set(range(begins[0]))
     for index in found:
         start = watching.starts[index]
@@ -172,6 +175,7 @@ def _latest_before(watching: _FootprintsWithRecords) -> list[list[int]]:
 
 
 _RERUNS: Final = 40
+"""So many neighbors are tried, to find one that passes."""
 _WIDTH: Final = 200  # of a line, in characters
 
 
@@ -219,7 +223,8 @@ def contrast(
 
 
 def _neighbours(failing: Run[Any]) -> Iterator[tuple[dict[int, int], Script]]:
-    taken, script = failing.recorded.tape_deviations, failing.recorded.script.without_plan()
+    taken = failing.recorded.tape_deviations
+    script = failing.recorded.script.without_plan()
     # Faults that no script repeats are deviations of the tape.
     faults = script.faults if failing.recorded.repeats else ()
     for fault in reversed(faults):

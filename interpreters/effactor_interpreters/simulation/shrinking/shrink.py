@@ -71,6 +71,7 @@ class Reordering:
         if not timely:
             return 0  # it has become another run
         number = next(iter(timely))
+        # Its index is not 0, so the default would come too early.
         if timely[number] and self._removing:
             number = self._in_the_way(options[0], timely, number)
         self._left[self._events[number].target].popleft()
@@ -208,6 +209,7 @@ class _Shrinking:
             return False
         self.tried.add(script)
         run = self.repeat(Retracing(script, "places"))
+        # The default order, which `shrink` tries first.
         if script == Script():
             self.default_choices = len(run.recorded.widths)
         if self._accept(run):
@@ -269,6 +271,7 @@ class _Shrinking:
             script = self.script
             items = getattr(script, part)
             # From the end: late deviations often only follow from an early one.
+            # The last start may be negative: it stands for the chunk at the beginning.
             for start in range(max(0, len(items) - chunk), -chunk, -chunk):
                 kept = items[: max(0, start)] + items[max(0, start) + chunk :]
                 if len(kept) < len(items) and self.attempt(replace(script, **{part: kept})):
@@ -315,6 +318,7 @@ class _Shrinking:
 
 
 def _size(run: Run[Any]) -> tuple[int, bool, int, int, int]:
+    """Rank failing runs: what comes first in the tuple matters most."""
     script = run.recorded.script.without_plan()
     indices = sum(deviation.index for deviation in script.deviations)
     return len(script.faults), run.recorded.has_delayed, len(script.deviations), run.steps, indices

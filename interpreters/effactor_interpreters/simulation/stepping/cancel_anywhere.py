@@ -13,10 +13,11 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import quoted
 from effactor_interpreters.simulation.events.events import (
+    CANCEL,
     SCENARIO,
     Arrival,
     SimulatedEvent,
@@ -28,6 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
+
+_RARITY: Final = 3
+"""After the horizon, the n-th moment has a probability of about 1 / (n times this)."""
 
 
 def cancel_anywhere(task: asyncio.Task[Any]) -> None:
@@ -70,11 +74,14 @@ def cancel_anywhere(task: asyncio.Task[Any]) -> None:
         raise RuntimeError(
             "cancel_anywhere: the task does not run in a simulation; use explore or its marker"
         )
-    path, owner = world.loop().path_of(task), getattr(task, "effactor_owner", SCENARIO)
-    key = world.counters.numbered((path, "cancel"))
-    order, words = (-world.counters.origin, world.counters.number()), f"{short(path)} was cancelled"
+    path = world.loop().path_of(task)
+    owner = getattr(task, "effactor_owner", SCENARIO)
+    key = world.counters.numbered((path, CANCEL))
+    order = (-world.counters.origin, world.counters.number())
+    words = f"{short(path)} was cancelled"
     event = Arrival(order, key, path, owner, words, task.cancel, is_prompt=False, ways=[])
     event.ways.append(event)
+    # Only a chooser that draws has `uniform`.
     if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):
         world.tape.chooser = partial(_draw, world, world.tape.chooser)
     world.options.cancellable[event] = task
@@ -84,9 +91,10 @@ def _draw(
     world: SimulatedWorld, chooser: Any, position: int, options: Sequence[SimulatedEvent]
 ) -> int:
     """Draw a cancellation, or else let *chooser* take one of the other options."""
-    cancellable, moments = world.options.cancellable, world.options.moments
+    cancellable = world.options.cancellable
+    moments = world.options.moments
     # Beyond the first run's length, or without one, ever more rarely: any moment can be reached.
-    odds = world.options.horizon if moments <= world.options.horizon else 3 * (moments + 1)
+    odds = world.options.horizon if moments <= world.options.horizon else _RARITY * (moments + 1)
     for index, event in enumerate(options):
         if event in cancellable and chooser.uniform() * odds < 1:
             return index

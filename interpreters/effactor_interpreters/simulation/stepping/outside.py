@@ -67,6 +67,7 @@ class OutsideCalls:
         """
         keys = answer_keys(function) if self.answers else ()
         given = self.answers.items()
+        # The keys go from the most specific to the least, and the first that has an answer wins.
         answered = next((each for key in keys for each in given if each[0] == key), None)
         answer = function if answered is None else answered[1]
         if callable(answer):
@@ -76,6 +77,7 @@ class OutsideCalls:
             outcome = self.injector.call("external", called(function), OUTCOMES)
         run = partial(_answered, answer, args, kwargs)
         came = run() if outcome is None else self._faulty(called(function), outcome, run)
+        # It may use the outside after each `await`, which is in another step.
         if self._footprints is not None and iscoroutine(came):
             return OutsideCoroutine(came, self._footprints)
         return came
@@ -87,6 +89,7 @@ class OutsideCalls:
             raise ConnectionError(f"the call of {name} failed (a simulated fault)")
         did = "did not run" if outcome == "timeout" else "did run"
         msg = f"the call of {name} timed out (a simulated fault; the function {did})"
+        # The function runs, and only its result is lost.
         if outcome == "maybe" and isawaitable(lost := run()):
             return _losing(lost, msg)
         raise TimeoutError(msg)

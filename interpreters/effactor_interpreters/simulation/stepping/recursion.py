@@ -49,6 +49,7 @@ def _in_words(names: Sequence[str]) -> str:
     most, times = Counter(filter(None, names)).most_common(1)[0]
     if times == 1:
         return ""
+    # Between two calls of the commonest function lies one turn of the recursion.
     first = names.index(most)
     second = names.index(most, first + 1)
     circle = dict.fromkeys(filter(None, names[first:second]))

@@ -24,7 +24,9 @@ MAX_ROUNDS: Final = 100
 """After so many rounds nothing new is expected, whatever the timers are for."""
 
 _EARLY: Final = 100
+"""While a run settles, so many timers may fire before messages; then it becomes fair."""
 _BEATS: Final = 200
+"""After so many timers a round is cut: a distant timer must not make it endless."""
 
 
 class RoundCounter:
@@ -77,6 +79,7 @@ class RoundCounter:
     def _count(self) -> None:
         """Begin another round if this one is over."""
         left = self._left
+        # A timer that has fired counts as cancelled. One of a paused actor is not waited for.
         while left and (left[-1].cancelled or left[-1].source in self._paused):
             left.pop()
         if left and self._fired < _BEATS:
@@ -85,5 +88,6 @@ class RoundCounter:
         self.passed += 1
         self.steady = 0 if self._others else self.steady + 1
         self.is_fair = self._ending and (self.is_fair or self.steady > 0)
-        self._fired, self._others = 0, False
+        self._fired = 0
+        self._others = False
         self._left = self._timers.pending()

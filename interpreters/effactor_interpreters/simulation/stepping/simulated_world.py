@@ -113,6 +113,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.storage.sqlite import SqliteDatabase
 
+_CORES: Final = 2
+"""Any number will do that is the same on each machine."""
+
 
 class SimulatedWorld:
     """Time, entropy, scheduling and delivery, all decided by a tape.
@@ -451,6 +454,7 @@ class SimulatedWorld:
 
     def schedule(self, drain: Callable[[], None]) -> None:
         """Drain the run queue within this step."""
+        # `drain` is a method of its system, whose process may be stopped.
         system = getattr(drain, "__self__", None) if self.participants.has_systems else None
         self._loop.call_within_step(drain, system=system)
 
@@ -555,7 +559,7 @@ class SimulatedWorld:
 
     def cores(self) -> int:
         """Return the same number on each machine."""
-        return 2
+        return _CORES
 
     async def start_host(self, hosts: Hosts) -> RunningHost:
         """Start a host on the simulated loop, whatever the engine is."""
@@ -645,6 +649,7 @@ class Inside:
     def __enter__(self) -> None:
         """Begin the run."""
         world = self._world
+        # A scenario may itself simulate.
         self._around = None if current_world.latest() is None else random.getstate()
         current_world.push(world)
         current_clocks.push(world.clocks)

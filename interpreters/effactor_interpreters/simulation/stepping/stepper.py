@@ -184,6 +184,7 @@ class Stepper:
     def _happen(self, event: SimulatedEvent, options: list[SimulatedEvent]) -> None:
         self._counters.steps += 1
         self._wake_ups.moves += 1
+        # A task that resumes continues the causal chain of the step that woke it.
         self._counters.origin = -event.order[0] if type(event) is WakeUp else self._counters.steps
         self._participants.affected = event.target
         if isinstance(event, MessageArrival):
@@ -219,6 +220,7 @@ class Stepper:
         self._counters.origin = self._counters.steps
         if self._options.injector is not None:
             self._options.injector.over_with(event)
+        # Through `run`, because the callbacks may make programs ready.
         if self._quiescence.waits:
             self.run(self._quiescence.check)
 
@@ -268,6 +270,7 @@ class Stepper:
         self._refuels += 1
         if self._refuels > self._max_refuels:
             raise Livelock(self._counters.steps, (path,), in_program(self._counters.fiber))
+        # It yields only if somebody is ready; see `ObservedRunQueue.append`.
         self.is_out_of_fuel = bool(self._wake_ups.ready)
 
 

@@ -71,6 +71,8 @@ class AsyncioWait:
         self.calls: list[ThreadCall] = []
         awaited = [future, gathered_by(future), shielded_by(future)]
         self.tasks: list[SimulatedTask[Any]] = _tasks_in(awaited)
+        # asyncio keeps no record of who waits for what, so it is read from the variables of the
+        # library's frames.
         for frame in frames_of(suspended):
             if is_users(frame.f_code.co_filename):
                 self._place = f" at {line_of(frame)}"
@@ -84,7 +86,9 @@ class AsyncioWait:
                     self.holder = getattr(owner, "effactor_holder", "")
             holder = getattr(owner, "_owner_task", None)
             if isinstance(holder, SimulatedTask):  # of a Lock of anyio
-                self._thing, self.holder = f"a {type(owner).__name__}", holder.effactor_path
+                self._thing = f"a {type(owner).__name__}"
+                self.holder = holder.effactor_path
+        # Those frames also name the waiting task itself.
         self.tasks = [task for task in self.tasks if task.get_coro() is not suspended]
 
     @property
@@ -109,6 +113,7 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
 
 
 _SHOWN: Final = 3
+"""So many holders are named in a sentence."""
 
 
 @dataclass(slots=True, eq=False)
@@ -244,6 +249,7 @@ class WaitForGraph:
         try:
             graph.prepare()
         except CycleError as error:
+            # `graphlib` repeats the first node of a cycle at its end.
             return list(error.args[1][:-1])
         return []
 
@@ -277,6 +283,7 @@ def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]
     frames = fiber.frames
     while frames is not None:
         kind, payload, frames = frames
+        # A permit that is held shows as a finalizer that will release it.
         if kind == ENSURE and isinstance(payload, FlatMap):
             function: Any = payload.function
             release = function.program if isinstance(function, Always) else None

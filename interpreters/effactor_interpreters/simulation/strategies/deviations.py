@@ -54,6 +54,7 @@ class Deviations(Strategy):
         while self._queue:
             following = next(self._queue[0], None)
             if following is not None:
+                # The queue is breadth first, so all tapes of this length have been tried.
                 if len(following) > len(current):
                     self.bound: int | None = len(current)
                 self._current = following

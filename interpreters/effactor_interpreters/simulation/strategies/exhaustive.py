@@ -28,7 +28,8 @@ class Exhaustive(Strategy):
     @override
     def observe(self, run: RecordedChoices) -> None:
         """Take the last choice that has another option left."""
-        choices, widths = run.choices, run.widths
+        choices = run.choices
+        widths = run.widths
         for position in range(len(choices) - 1, -1, -1):
             if choices[position] + 1 < widths[position]:
                 self._prefix = (*choices[:position], choices[position] + 1)

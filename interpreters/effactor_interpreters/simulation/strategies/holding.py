@@ -97,6 +97,7 @@ class Holding:
             if self._passed == self._handover:
                 self._hold(first)
             self._passed += 1
+        # Asked again, because `first` may have been held back just now.
         return options.index(self._first_free(events) or first)
 
     def _first_free(self, events: list[SimulatedEvent]) -> SimulatedEvent | None:
@@ -118,6 +119,7 @@ class HoldingBack(Sampling):
     def sample(self, number: int) -> Chooser:
         """Make the schedule of the *number*-th run, counted from 1."""
         offset = random.Random(f"{self._seed}:holding").random()  # schedules are no secrets
+        # Two runs in a row have the same handover, and hold back different events first.
         part = (offset + number // 2 * _GOLDEN_RATIO) % 1
         handover = int(part * max(_FIRST_SPAN, number // 2))
         return Holding(f"{self._seed}:{number}:holding", number, handover)

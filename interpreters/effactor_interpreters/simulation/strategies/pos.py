@@ -57,7 +57,8 @@ class Priorities:
 
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take the highest priority."""
-        drawn, draw = self._drawn, self.uniform
+        drawn = self._drawn
+        draw = self.uniform
         if position % FAIR == FAIR - 1 or self._early == EARLY:
             drawn.clear()  # an event of low priority must not starve beside an endless timer
             self._early = 0
@@ -76,6 +77,7 @@ class Priorities:
         chosen = options[best]
         del drawn[chosen.key]
         if type(chosen) is Arrival:
+            # The packet has won as a whole. Now it is drawn how it arrives.
             ways = [way for way in chosen.ways if way in options]
             return options.index(ways[int(draw() * len(ways))]) if len(ways) > 1 else best
         if type(chosen) is Firing:
@@ -84,6 +86,7 @@ class Priorities:
                 if type(event) is Firing and not event.timer.is_work:
                     drawn.pop(event.key, None)
         target = chosen.target
+        # The events that raced with it draw again; see the top of this module.
         if target != SCENARIO:
             for event in options:
                 if event.target == target:

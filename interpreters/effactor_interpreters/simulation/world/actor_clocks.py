@@ -56,7 +56,9 @@ class LocalClock:
         Args:
             drift: How much too slow it runs from now on, as a fraction above -1.
         """
-        self._read, self._began = self.shows(now), now
+        self._read = self.shows(now)
+        self._began = now
+        # As two integers: floats would round, and a timer could fire too early.
         self._slow, self._fast = (1 + drift).as_integer_ratio()
         self.ahead = now + ahead - self._read
 
@@ -150,6 +152,7 @@ class Clocks:
         """Change the clock of an actor, and with it when the timers that it has set fire."""
         clock = self.wrong.setdefault(path, LocalClock())
         timers = [timer for timer in self._timers.pending() if timer.source == path]
+        # A timer keeps the time that its own clock will show, so its true deadline moves.
         shown = [clock.shows(timer.when) for timer in timers]
         change(clock, self._clock.nanoseconds)
         self._timers.move(zip(timers, map(clock.when, shown), strict=True))

@@ -89,6 +89,7 @@ class MessageDelivery:
         if handled_in_thread.get() is not None:
             raise elsewhere(cell.full_path)
         message, reply = unpack_item(item)
+        # A notice of death comes from the dead actor, and so stays behind its last messages.
         source = message.source if type(message) is DeathNotice else self._participants.sender()
         if self.turns_away is not None and self.turns_away(cell, message, reply):
             return
@@ -122,6 +123,8 @@ class MessageDelivery:
         """Use the same inbox as live: messages wait in there, and are not under way."""
         if type(message) is MessageEnvelope:
             key = self._counters.key_of_effect(source)
+            # The event is made only when the inbox offers the message, and gets its place from
+            # here.
             message.event_position = (self._counters.origin, self._counters.events, key)
             self._mutable.keep(key, message.message)
         self._counters.events += 1

@@ -214,6 +214,7 @@ class Unheard:
             self._found.append((error, story, self._after_fault))
         for error, story, by in self._found:
             name = type(error).__name__
+            # `by` is empty if neither a supervisor, a fault nor a shutdown excuses the error.
             allowed = name if is_one_of(error, self.permitted) else by and name + by
             if not allowed:
                 note(error, f"{story}, or allow it with sim.allow({name})")

@@ -41,6 +41,7 @@ class Clients:
         """Name a step of a durable run after the run, with whose id its key begins."""
         if path not in self.durable_steps:
             self.durable_steps.add(path)
+            # The id may have slashes itself, so the key is cut from its end.
             self.names[path] = DURABLE_RUN + key.rsplit("/", 2)[0]
 
     def call(self, path: str, name: str) -> str:
@@ -110,6 +111,7 @@ class Participants:
         if self.system is None:
             return None
         sender: object = self.system.sender()
+        # Each system knows only of its own program that runs.
         if len(self.systems) > 1 and not isinstance(sender, Cell):
             others = self.systems[1:]
             sender = next((s.running for s in others if s.running is not None), sender)

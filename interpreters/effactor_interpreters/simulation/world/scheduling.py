@@ -75,11 +75,13 @@ class EventScheduler:
         if self._footprints is not None:
             self._footprints.read(CLOCK)
         source = self._participants.sender()
+        # In a callback no actor acts: the timer belongs to the one whose event is happening.
         if source == SCENARIO:
             source = self._participants.affected
         if self._clocks.offer_fault is not None and when > self._clocks.passed():
             clock = self._clocks.used_by(source)
             if clock is not None:
+                # From the actor's own time to the true one.
                 when = clock.when(when)
         when = max(when, self._clock.nanoseconds)
         key = self._counters.key_of_effect(source)
@@ -157,6 +159,7 @@ class EventScheduler:
                 owner, owner
             )
         order = (-self._counters.origin, self._counters.number())
+        # A callback that schedules itself with the same arguments counts as busy-waiting.
         place = [function, *args]
         event = WakeUp(order, key, source, owner, None, callback, place, is_callback=True)
         self._wake_ups.add(event, self._clock.nanoseconds)

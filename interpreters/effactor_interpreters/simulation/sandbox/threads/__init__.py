@@ -8,5 +8,5 @@
 * `handover`: a real thread that runs only while the simulation's thread waits for it
 
 Does not belong here: when a socket has to wait (that is in `sockets`); handlers of actors with a
-dispatcher, which run on the simulation's thread (that is in `world`).
+dispatcher, which run on the simulation's thread (that is in `stepping`).
 """

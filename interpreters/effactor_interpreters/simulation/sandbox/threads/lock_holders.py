@@ -65,6 +65,8 @@ class LockHolders:
         self, awaited: object, real_wait: Callable[[float], bool], timeout: float | None
     ) -> bool:
         """Wait in real time, as far as the run has any left for *awaited*; tell if that helped."""
+        # A lock that the simulation has taken is seldom released from outside, so that wait is
+        # short.
         is_held_here = awaited in self._takers
         waited = self.waited.get(awaited, 0.0)
         seconds = (LOOK if is_held_here else THREAD_TIMEOUT) - waited

@@ -110,6 +110,7 @@ def _acquire(lock: AnyLock, blocking: bool = True, timeout: float = -1) -> bool:
         return real_acquire(lock, blocking, timeout)
     if threads.running is not None:
         _offer_switch(threads, lock, sys._getframe(1), blocking=blocking)
+    # A timeout of -1 means none; any other negative one is an error.
     if not blocking or timeout == 0 or (timeout < 0 and timeout != -1):
         is_taken = real_acquire(lock, blocking, timeout)  # It returns or raises at once.
     else:
@@ -202,6 +203,7 @@ def _wait_for_notification(
 def _awaited_class() -> str:
     """Name what the caller of `Condition.wait` is a method of, such as `a queue.Queue`."""
     name = "threading.Condition"
+    # Above this function, `_wait_for_notification` and our `wait`.
     frame: FrameType | None = sys._getframe(3)
     while frame is not None and frame.f_globals.get("__name__") in _BUILT_ON_CONDITION:
         module = frame.f_globals["__name__"].removesuffix("._base")
@@ -221,6 +223,7 @@ def _may_be_notified_outside(threads: SimulatedThreads, condition: AnyCondition)
 
 def _has_threads_outside(threads: SimulatedThreads) -> bool:
     own = sum(len(pool.threads) for pool in threads.pools.values())
+    # One more for the loop's thread.
     return threading.active_count() > own + 1
 
 

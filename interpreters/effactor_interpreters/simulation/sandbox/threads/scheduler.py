@@ -189,6 +189,8 @@ class SimulatedThreads:
         actions = call.outbox
         call.outbox = []
         if not thread.has_job:
+            # The job has returned. Its last action delivers its result, which is an event of its
+            # own.
             result = actions.pop() if actions else None
             self._expect(call, "ended", partial(self._finish, call, result))
         for action in actions:
@@ -218,6 +220,7 @@ class SimulatedThreads:
         self.calls.remove(call)
         pool.calls.remove(call)
         if len(pool.calls) >= pool.size:
+            # The call that has just moved up among the first *size*.
             admitted = pool.calls[pool.size - 1]
             self._expect(admitted, "began", partial(self._begin, admitted))
         if deliver_result is not None:
@@ -309,6 +312,7 @@ class SimulatedThreads:
         """Do what `time.sleep` does."""
         if seconds < 0:
             raise ValueError("sleep length must be non-negative")
+        # Without threads nothing can happen while the loop sleeps.
         if not self.calls:
             self._clock.skip(seconds)
         elif seconds == 0 and self.running is not None:
