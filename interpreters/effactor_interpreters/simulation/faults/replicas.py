@@ -128,7 +128,6 @@ class Replicas:
 
     def __init__(
         self,
-        *,
         clock: VirtualClock,
         participants: Participants,
         record: RunRecord,

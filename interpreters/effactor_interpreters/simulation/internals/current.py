@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Callable, Generator
 
 T = TypeVar("T")
 
@@ -24,10 +24,18 @@ _owner: Final[list[int]] = [_NO_THREAD]
 
 
 class Current(Generic[T]):
-    """One part of each simulation that has begun and not ended; simulations may be nested."""
+    """One part of each simulation that has begun and not ended; simulations may be nested.
+
+    Attributes:
+        push: Learns of the part of a simulation that begins.
+        pop: Learns that the innermost simulation has ended.
+    """
 
     def __init__(self) -> None:
         self._parts: list[T] = []  # the innermost last
+        # The list's own methods, because each of thousands of runs calls them for each part.
+        self.push: Callable[[T], None] = self._parts.append
+        self.pop: Callable[[], object] = self._parts.pop
 
     def get(self) -> T | None:
         """Return the part of the innermost simulation; None unless that runs in this thread."""
@@ -38,14 +46,6 @@ class Current(Generic[T]):
     def latest(self) -> T | None:
         """Return the part of the innermost simulation, in whatever thread that runs."""
         return self._parts[-1] if self._parts else None
-
-    def push(self, part: T) -> None:
-        """Learn that a simulation begins."""
-        self._parts.append(part)
-
-    def pop(self) -> None:
-        """Learn that the innermost simulation has ended."""
-        self._parts.pop()
 
 
 def is_simulated() -> bool:

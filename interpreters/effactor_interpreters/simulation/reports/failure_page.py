@@ -21,6 +21,7 @@ from effactor_interpreters.simulation.reports.story import (
     story_of,
     story_of_crash,
 )
+from effactor_interpreters.simulation.sandbox.call_sites import place
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -198,7 +199,7 @@ def _drawn(runs: ComparedRuns) -> list[DrawnRun]:
     error = runs.failure.error
     has_crash = any(step.kind == "crash" for step in runs.failing.values())
     is_swept = runs.failure.strategy == explain.SWEEP and has_crash
-    where = "" if isinstance(error, Violation) else explain.place(error)
+    where = "" if isinstance(error, Violation) else place(error)
     where = "" if where.endswith(": ") else where  # compiled code has no source
     title = "✗ With the crash" if is_swept else "✗ This run fails"
     end = f"✗ {one_line(where or title_of(error), 300)}"

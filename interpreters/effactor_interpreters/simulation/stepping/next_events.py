@@ -129,7 +129,6 @@ class Options:
 
     def __init__(
         self,
-        *,
         conditions: Conditions,
         tape: Tape,
         clock: VirtualClock,

@@ -64,7 +64,6 @@ class Stepper:
 
     def __init__(
         self,
-        *,
         conditions: Conditions,
         clock: VirtualClock,
         counters: Counters,

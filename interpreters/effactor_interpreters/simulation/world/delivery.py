@@ -59,7 +59,6 @@ class MessageDelivery:
 
     def __init__(
         self,
-        *,
         clocks: Clocks,
         counters: Counters,
         participants: Participants,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from asyncio import AbstractEventLoop, Task
-from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.programs._scopes import current_scope
@@ -35,7 +34,7 @@ class Clients:
     def __init__(self) -> None:
         self.names: dict[str, str] = {}
         self.durable_steps: set[str] = set()
-        self._counts: Counter[str] = Counter()
+        self._counts: dict[str, int] = {}
 
     def name_step(self, path: str, key: str) -> None:
         """Name a step of a durable run after the run, with whose id its key begins."""
@@ -48,7 +47,7 @@ class Clients:
         """Give a path a name for people; return it with its number."""
         function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`
         name = function if function.isidentifier() else name.replace("/", "|")
-        self._counts[name] += 1
+        self._counts[name] = self._counts.get(name, 0) + 1
         numbered = f"{name}#{self._counts[name]}"
         self.names[path] = f"/{numbered}"
         return numbered

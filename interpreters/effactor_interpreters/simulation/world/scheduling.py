@@ -41,7 +41,6 @@ class EventScheduler:
 
     def __init__(
         self,
-        *,
         clock: VirtualClock,
         clocks: Clocks,
         counters: Counters,

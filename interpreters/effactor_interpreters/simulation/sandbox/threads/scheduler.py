@@ -91,7 +91,6 @@ class SimulatedThreads:
 
     def __init__(
         self,
-        *,
         clock: VirtualClock,
         counters: Counters,
         participants: Participants,
