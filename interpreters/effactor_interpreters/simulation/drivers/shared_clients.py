@@ -20,11 +20,10 @@ from effactor_interpreters.simulation.drivers.pools import (
     is_in_reset,
     silence_after_run,
 )
-from effactor_interpreters.simulation.sandbox.patches import current_world
-from effactor_interpreters.simulation.servers.redis import RedisServer
+from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.sandbox.patches import Patches
+    from effactor_interpreters.simulation.internals.patches import Patches
 
 
 def _emptied(_owner: Foreign, used: Foreign) -> Foreign:
@@ -64,6 +63,7 @@ def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
         # Early releases of 2.0 forget this, and the first connections then block the loop's thread.
         pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
     listeners = getattr(pool.dispatch.connect, "listeners", [])
+    # The listener for the first connection has run already, so it is wrapped anew.
     for index, listener in enumerate(list(listeners)):
         if getattr(listener, "__qualname__", "").startswith("only_once."):
             function = inspect.getclosurevars(listener).nonlocals["fn"]
@@ -194,11 +194,10 @@ def _free_places(pool: Foreign, _used: Foreign) -> Foreign:
 
 def _loading_first(call: Foreign) -> Foreign:
     def load_and_call(script: Foreign, *args: object, **kwargs: object) -> object:
-        world = current_world()
+        connections = current_connections.get()
         source = script.script
-        for server in () if world is None else world.connections.servers:
-            if isinstance(server, RedisServer):
-                server.load_script(source.encode() if isinstance(source, str) else source)
+        for load in () if connections is None else connections.before_script:
+            load(source.encode() if isinstance(source, str) else source)
         return call(script, *args, **kwargs)
 
     return load_and_call

@@ -23,7 +23,7 @@ fires, but does not reach a distant timeout.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
@@ -35,8 +35,7 @@ from effactor_interpreters.simulation.events.timers import MOST_OFFERED
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Sequence
 
-    from effactor_interpreters.simulation.sandbox.loop import SimulatedHandle
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 _BEFORE_TIMERS: Final = 100
 """Turns without any other event before a timer fires: live, they take less time than any timer."""
@@ -85,9 +84,7 @@ class WakeUp(SimulatedEvent):
     since: int = 0
 
     @override
-    def happen(self, world: SimulatedWorld) -> None:
-        if world.footprints is not None:
-            world.footprints.called(self.callback)
+    def happen(self) -> None:
         self.callback.run()
 
     @override
@@ -106,8 +103,26 @@ def place_of(suspended: Any) -> list[Any]:
     return [part for f in frames for part in (f.f_code, float(f.f_lasti), *f.f_locals.values())]
 
 
+class _Turn(NamedTuple):
+    """The latest time that a task has let others run.
+
+    Attributes:
+        place: Where it was; see `place_of`.
+        moves: `WakeUps.moves` at that time.
+        turns: How often it had done so before, without waiting for anything in between.
+    """
+
+    place: list[Any]
+    moves: int
+    turns: int
+
+
 class WakeUps:
     """The tasks and handlers that are ready.
+
+    Args:
+        paused: Paths of the actors that do nothing at the moment.
+        left_out: Gets the rules of thumb by which orders are not offered, in words.
 
     Attributes:
         ready: Those that may resume, in the order in which they became ready.
@@ -116,14 +131,15 @@ class WakeUps:
         moves: How many steps have changed something, as far as that is known.
     """
 
-    def __init__(self, *, exact: bool) -> None:
+    def __init__(self, paused: Container[str], left_out: dict[str, None], *, exact: bool) -> None:
         self.ready: list[WakeUp] = []
         self.waiting: list[WakeUp] = []
         self.has_late: bool = False
         self.moves: int = 0
+        self._paused = paused
+        self._left_out = left_out
         self._exact = exact
-        # Where each was last, after which move, and after how many turns in a row.
-        self._places: dict[str, tuple[Any, int, int]] = {}
+        self._last_turns: dict[str, _Turn] = {}  # by path
         self._since = 0  # the last event that was under way when somebody began to busy-wait
         self._step = 0
         self._idle = 0  # turns of those that busy-wait since that step
@@ -134,28 +150,34 @@ class WakeUps:
         """Learn that somebody is ready."""
         event.since = now
         event.can_wait = not (self._exact or event.is_callback)
-        place, last = event.place, self._places.pop(event.source, None)
+        place = event.place
+        last = self._last_turns.pop(event.source, None)
         queue = self.ready
         if place is not None:
             turns = 0
             if last is not None:
-                same = _is_same(last[0], place)
-                turns = last[2] + 1 if same or not event.is_callback else 0
-                spins = same or (event.source == SCENARIO and _is_same(last[0], place, _is_like))
+                same = _is_same(last.place, place)
+                # All callbacks of one name share a path, so a different one begins a new count.
+                turns = last.turns + 1 if same or not event.is_callback else 0
+                # In the test's own task, a loop that only counts is busy-waiting too.
+                spins = same or (event.source == SCENARIO and _is_same(last.place, place, _is_like))
                 if turns > _BEFORE_TIMERS or (spins and not self._exact):
                     self.moves -= 1  # its own step has changed nothing
-                    if last[1] == self.moves or (spins and not same and turns > 1):
-                        queue, self._since = self.waiting, event.order[1]
+                    # It busy-waits if nobody else has moved since its last turn, or if it is the
+                    # test's counting loop.
+                    if last.moves == self.moves or (spins and not same and turns > 1):
+                        queue = self.waiting
+                        self._since = event.order[1]
                         self._counts |= not same
-            self._places[event.source] = place, self.moves, turns
+            self._last_turns[event.source] = _Turn(place, self.moves, turns)
         queue.append(event)
 
-    def is_any_before(self, number: int, paused: Container[str]) -> bool:
+    def is_any_before(self, number: int) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
-        first = next((event for event in self.ready if event.target not in paused), None)
+        first = next((event for event in self.ready if event.target not in self._paused), None)
         return first is not None and first.order[1] < number
 
-    def holds_up_socket(self, number: int, woken: range, world: SimulatedWorld) -> bool:
+    def holds_up_socket(self, number: int, woken: range, steps: int) -> bool:
         """Tell whether the callback of a socket has to wait for one that is ready.
 
         It does not wait for a task that is late: else one slow task would stop the whole network.
@@ -168,12 +190,12 @@ class WakeUps:
         for event in self.ready:
             if event.order[1] > number:
                 break
-            is_late = event.can_wait and event.late_until > world.steps
-            if event.target not in world.paused and (not is_late or event.order[1] in woken):
+            is_late = event.can_wait and event.late_until > steps
+            if event.target not in self._paused and (not is_late or event.order[1] in woken):
                 return True
         return False
 
-    def among(self, others: list[SimulatedEvent], world: SimulatedWorld) -> list[SimulatedEvent]:
+    def among(self, others: list[SimulatedEvent], steps: int) -> list[SimulatedEvent]:
         """Add those that may resume to what else may happen.
 
         Returns:
@@ -181,6 +203,7 @@ class WakeUps:
             under way then.
         """
         ready = self.ready
+        # Only those that could be offered, so that a step does not get dearer with their number.
         while cancelled := [e for e in ready[: MOST_OFFERED + 1] if e.callback.is_cancelled]:
             for event in cancelled:
                 ready.remove(event)
@@ -189,15 +212,17 @@ class WakeUps:
         able: list[WakeUp] = []
         late: list[WakeUp] = []
         wakers: set[str] = set()
-        paused = world.paused
+        paused = self._paused
         room = MOST_OFFERED
         for event in ready:
             if not room:
-                world.options.left_out[CROWDED] = None
+                self._left_out[CROWDED] = None
                 break
+            # After `sleep(0)`, a task comes behind those that it has woken.
             if event.place is None or event.source not in wakers:
-                (late if event.late_until > world.steps else able).append(event)
+                (late if event.late_until > steps else able).append(event)
             is_paused = event.target in paused
+            # Nothing overtakes a callback, nor, in asyncio's order, a task that can run.
             if event.is_callback or (self._exact and not is_paused):
                 break
             room -= not is_paused
@@ -208,36 +233,37 @@ class WakeUps:
         return [*able, *others, *late]
 
     def take_turn(
-        self, world: SimulatedWorld, options: Sequence[SimulatedEvent], *, timers: bool
-    ) -> bool:
-        """Let those that busy-wait resume, if it is their turn.
+        self, options: Sequence[SimulatedEvent], steps: int, now: int, *, timers: bool
+    ) -> list[WakeUp]:
+        """Take out those that busy-wait, if it is their turn.
 
         Returns:
-            False if something else has to happen first.
+            Those that are to resume now; none if something else has to happen first.
         """
         others = [event for event in options if type(event) is not Firing]
         if options:
-            world.options.left_out["orders within a loop around asyncio.sleep(0)"] = None
+            self._left_out["orders within a loop around asyncio.sleep(0)"] = None
+        # What was under way when the waiting began comes first.
         if any(event.order[1] <= self._since for event in others):
-            return False
-        able = [each for each in self.waiting if each.target not in world.paused]
-        if self._step != world.steps:
-            self._step, self._idle = world.steps, 0
+            return []
+        able = [each for each in self.waiting if each.target not in self._paused]
+        if self._step != steps:
+            self._step = steps
+            self._idle = 0
         if not others:
             self._idle += 1
-            passed = world.nanoseconds + self._idle * _TURN
+            # A loop that counts continues until its turns would have taken as long as the next
+            # timer.
+            passed = now + self._idle * _TURN
             is_due = any(type(each) is Firing and each.timer.when <= passed for each in options)
             if self._counts and self._spare and not is_due:
                 self._spare -= 1
             elif self._idle > (_BEFORE_TIMERS if options or not timers else _IN_VAIN):
-                return False
+                return []
         if able:
             self._counts = False
-            self.waiting = [each for each in self.waiting if each.target in world.paused]
-            for event in able:
-                self.moves += 1
-                world.stepper.run(event.happen)
-        return bool(able)
+            self.waiting = [each for each in self.waiting if each.target in self._paused]
+        return able
 
     def check(self, steps: int) -> None:
         """Find out whether somebody waits in vain."""

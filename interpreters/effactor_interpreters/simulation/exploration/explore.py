@@ -19,8 +19,7 @@ from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
-from effactor.traces._record import TraceRecord
-from effactor.traces._trace import Trace
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -32,7 +31,7 @@ from effactor_interpreters.simulation.choices.conditions import (
     times,
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
-from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers, real_servers
+from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.events.timers import TIMEOUT
@@ -42,6 +41,7 @@ from effactor_interpreters.simulation.exploration.search_loop import SearchOutco
 from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of
+from effactor_interpreters.simulation.reports.facts import FailureDetails, FailureFacts
 from effactor_interpreters.simulation.reports.failure_page import (
     compare_runs,
     failure_element,
@@ -67,7 +67,7 @@ AUDITED_SHARE: Final = 0.01
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class Failure(FailureFacts):
     """A failing run, reduced to a small example.
 
     Attributes:
@@ -103,38 +103,10 @@ class Failure:
         servers: The real servers of the search.
         race: One sentence that names the race; empty if it is unknown.
         command: What replays the failure, if that is not `replay` or `effactor replay`.
+        details: What the reports need besides these texts.
         observe: Runs a token again and notes the effects of its steps, for `html`.
     """
 
-    error: BaseException
-    token: str
-    deviations: tuple[str, ...]
-    trace: Trace
-    scenario: str = ""
-    schedule: int = 0
-    schedules: int = 0
-    strategy: str = ""
-    seed: int = 0
-    steps: tuple[int, ...] = ()
-    relevant: tuple[int, ...] = ()
-    passing: tuple[str, ...] = ()
-    faults: tuple[str, ...] = ()
-    fault_steps: tuple[int, ...] = ()
-    conditions: tuple[str, ...] = ()
-    reruns: int = 0
-    conflict: str = ""
-    died: tuple[str, ...] = ()
-    late: tuple[TraceRecord, ...] = ()
-    passing_token: str = ""
-    program: Any = field(default=None, repr=False, compare=False)
-    dead_letters: tuple[TraceRecord, ...] = ()
-    clients: dict[str, str] = field(default_factory=dict[str, str])
-    runs_in_asyncio_order: int = 0
-    is_cut_short: bool = False
-    cause_steps: tuple[int, ...] = ()
-    servers: RealServers = field(default=NO_SERVERS, repr=False, compare=False)
-    race: str = ""
-    command: str = ""
     observe: Callable[[str], ObservedRun] | None = field(default=None, repr=False, compare=False)
 
     @property
@@ -226,6 +198,10 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
         dead_letters=run.dead_letters,
         clients=run.clients,
         servers=run.servers,
+        details=FailureDetails(
+            has_cancellation=run.recorded.has_cancellation,
+            has_late_event=run.recorded.has_late_event,
+        ),
     )
 
 
@@ -247,9 +223,6 @@ class Verdict:
         hits: How often each `sometimes` was true, by name.
         strategy: The strategy.
         seed: The seed.
-        floors: The smallest probability of finding a bug, by its depth, if there is one. The depth
-            is the number of ordering constraints that cause the bug, as PCT counts them. Empty if
-            the strategy guarantees no probability.
         conditions: What could vary, and the faults that were allowed.
         injected: Number of faults in all runs, by kind, including faults that the scenario caused.
             A kind with 0 was allowed but never happened, so it is not tested.
@@ -271,7 +244,6 @@ class Verdict:
     hits: dict[str, int] = field(default_factory=dict[str, int])
     strategy: str = ""
     seed: int = 0
-    floors: dict[int, float] = field(default_factory=dict[int, float])
     conditions: Conditions = CALM
     injected: dict[str, int] = field(default_factory=dict[str, int])
     shared: tuple[str, ...] = ()
@@ -325,9 +297,6 @@ class Verdict:
             text += f"; tried all schedules with at most {plural(self.bound, 'deviation')}"
             text += " from the default order"
             text += " (a fault counts as a deviation)" if self.conditions.may_fail else ""
-        if self.floors and not self.exhausted:
-            least = ", ".join(f"{_percent(p)} for depth {d}" for d, p in self.floors.items())
-            text += f"; a bug would have been found with a probability of at least {least}"
         return text
 
 
@@ -360,12 +329,11 @@ def explore(
         schedules: Largest number of schedules to try, at least 1.
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
         strategy: How to choose the schedules. `"random"` chooses each event at random. `"pos"`
-            samples partial orders. `"pct"` gives random priorities to chains of messages, and
-            guarantees a probability of finding a bug. `"deviations"` tries schedules with few
-            deviations from the default order first. `"portfolio"` mixes these four, and also holds
-            back single tasks and requests. `"exhaustive"` tries all schedules. `"dpor"` tries one
-            schedule for each order of conflicting steps, which proves the same if actors share no
-            state. `"pct(2)"` and `"deviations(2)"` set the depth.
+            samples partial orders. `"deviations"` tries schedules with few deviations from the
+            default order first, and `"deviations(2)"` those with at most two. `"portfolio"` mixes
+            these three, and also holds back single tasks and requests. `"exhaustive"` tries all
+            schedules. `"dpor"` tries one schedule for each order of conflicting steps, which proves
+            the same if actors share no state.
         faults: The faults to inject, such as `Faults(budget=1, crash=True)`.
         order: The order of ready tasks. With `"any"`, any of them may resume next, as if each
             `await` could take a little longer. With `"asyncio"`, ready tasks, callbacks and due
@@ -477,8 +445,10 @@ def _failure(request: _Request, found: SearchOutcome) -> Failure | None:
     if finding is None:
         return None
     again = partial(observe, request.trials.scenario, finding.run.servers, request.trials.max_steps)
+    failure = failure_of(finding.run, request.trials.scenario)
     failure = replace(
-        failure_of(finding.run, request.trials.scenario),
+        failure,
+        details=replace(failure.details, variable=finding.variable, statements=finding.statements),
         schedule=found.runs,
         schedules=request.schedules,
         strategy=request.strategy,
@@ -520,8 +490,6 @@ def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
         hits=dict(found.hits),
         strategy=request.strategy,
         seed=request.trials.seed,
-        # The floors are about orders of events alone: a fault may keep a run from reaching a bug.
-        floors={} if conditions.may_fail else found.floors,
         conditions=conditions,
         injected=dict.fromkeys(conditions.kinds, 0) | dict(found.injected),
         shared=found.shared,
@@ -544,9 +512,10 @@ def _out_of_reach(needed: dict[TimerName, int], max_delay: float) -> dict[str, f
     least: dict[str, int] = {}
     for (what, source, lasts), delay in sorted(needed.items(), key=lambda each: each[1]):
         place = f" in {short(unnumbered(source))}" if what == TIMEOUT else ""
-        length = "" if what.endswith((" s", " s)")) else f" ({lasts / 1e9:g} s)"
+        # The words for a sleep have its length already.
+        length = "" if what.endswith((" s", " s)")) else f" ({lasts / SECOND:g} s)"
         least.setdefault(f"{unnumbered(what)}{place}{length}", delay)
-    beyond = {name: delay for name, delay in least.items() if delay / 1e9 > max_delay}
+    beyond = {name: delay for name, delay in least.items() if delay / SECOND > max_delay}
     return {name: math.ceil(delay / 1e6) / 1e3 for name, delay in beyond.items()}
 
 
@@ -557,10 +526,3 @@ def reach_in_words(out_of_reach: dict[str, float]) -> str:
     delay = f"max_delay={out_of_reach[names[0]]:.12g}"
     which = "it" if len(names) == 1 else "the first"
     return f"out of reach: {', '.join(names[:_NAMED])}{more}; {delay} reaches {which}"
-
-
-def _percent(probability: float) -> str:
-    """Write a probability, rounded down: it is a floor."""
-    percent = min(100 * probability, 99.0)
-    digits = 0 if percent >= 10 else max(1, 1 - math.floor(math.log10(percent)))  # noqa: PLR2004
-    return f"{math.floor(percent * 10**digits) / 10**digits:.{digits}f} %"

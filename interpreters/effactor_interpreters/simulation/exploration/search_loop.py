@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import gc
 from collections import Counter
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.strategies.dpor import Redundant
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable
 
     from effactor_interpreters.simulation.exploration.trials import Trials
     from effactor_interpreters.simulation.scenario.run import Run
@@ -42,7 +42,6 @@ class SearchOutcome:
         drew: Whether programs drew at random.
         exhausted: Whether these schedules are all there are.
         bound: Deviations of which all schedules have been tried, if they are counted.
-        floors: Least probability with which a bug would have been found, by its depth.
         failing: The run that failed.
         unstable: Why the run that failed cannot be repeated; None if it can.
         draw: What was added to the seed of the run that failed.
@@ -61,7 +60,6 @@ class SearchOutcome:
     drew: bool = False
     exhausted: bool = False
     bound: int | None = None
-    floors: dict[int, float] = field(default_factory=dict[int, float])
     failing: Run[Any] | None = None
     unstable: BaseException | None = None
     draw: int = 0
@@ -123,7 +121,6 @@ def search(
                 break
     found.exhausted = plan.exhausted and not found.drew
     found.bound = plan.bound
-    found.floors = plan.floors()
     found.shared = plan.shared
     return found
 
@@ -135,15 +132,3 @@ def _key_of(run: Run[Any]) -> int | None:
         The hash; None if the run was abandoned, because it could show nothing new.
     """
     return None if type(run.error) is Redundant else hash(run.recorded.choices)
-
-
-@contextmanager
-def without_gc() -> Generator[None]:
-    """Switch automatic garbage collection off: its timing would make equal runs differ."""
-    enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if enabled:
-            gc.enable()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import perf_counter
@@ -11,11 +13,6 @@ from effactor.errors import Livelock, NonDeterminism
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
 from effactor_interpreters.simulation.exploration.audit import difference
-from effactor_interpreters.simulation.exploration.search_loop import (
-    SearchOutcome,
-    search,
-    without_gc,
-)
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.reports.statement_order import (
     statement_cause,
@@ -33,10 +30,11 @@ from effactor_interpreters.simulation.shrinking.shrink import shrink
 from effactor_interpreters.simulation.strategies import strategy_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Script
+    from effactor_interpreters.simulation.reports.facts import RacingStatement
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.strategies.strategy import Strategy
 
@@ -54,6 +52,8 @@ class ReducedRun:
         passing: The nearest run that passes.
         conflict: The conflict that made it fail, in words; empty if that is not known.
         cause_steps: The numbers of the records of the two statements that `conflict` names.
+        variable: The place that `conflict` names, if it is about one.
+        statements: The two statements that it names, if it is about these.
         runs_in_asyncio_order: If the run has an order of tasks that asyncio does not produce, how
             many runs in asyncio's order found no failure. Else 0.
     """
@@ -65,6 +65,8 @@ class ReducedRun:
     passing: Contrast = NO_CONTRAST
     conflict: str = ""
     cause_steps: tuple[int, ...] = ()
+    variable: str = ""
+    statements: tuple[RacingStatement, ...] = ()
     runs_in_asyncio_order: int = 0
 
 
@@ -90,10 +92,12 @@ class Trials:
 
     def plan(self, strategy: str) -> Strategy:
         """Make a strategy by its name."""
-        return strategy_of("explore", strategy, self.seed, reduces=self.conditions.reduces)
+        return strategy_of("explore", strategy, self.seed)
 
     def once(self, chooser: Chooser, draw: int) -> Run[Any]:
         """Run one schedule, within `guarded()`."""
+        # Faults are drawn apart from the schedule. A chooser that enumerates has them among its
+        # options instead.
         if getattr(chooser, "draws", False):
             chooser = sampled(chooser, self.conditions, f"{self.seed}:{draw}")
         run = self._run(self.scenario, chooser, draw)
@@ -107,15 +111,12 @@ class Trials:
         """Run a scenario; with a script, its faults happen in place of any that are chosen."""
         conditions = self.conditions if script is None else self.conditions.without_choice()
         setup = Setup(scenario, self.seed + draw, self.max_steps, conditions)
+        # The list is empty until the first run has ended, and its sum is 0 then.
         return setup.run(chooser, script, "places", sum(self.horizon))
 
     def under(self, **conditions: Any) -> Trials:
         """Return the same with some other conditions."""
         return replace(self, conditions=replace(self.conditions, **conditions), horizon=[])
-
-    def search_again(self, schedules: int, deadline: float | None) -> SearchOutcome:
-        """Search with the portfolio and without audits, for a failure that is known to exist."""
-        return search(self.plan("portfolio"), replace(self, share=0), schedules, deadline)
 
     def in_default_order(self) -> Run[Any]:
         """Run the schedule without deviations."""
@@ -198,6 +199,25 @@ class Trials:
                 shown = tuple(sorted({*reduced.relevant, *cause.steps}))
                 reduced = replace(reduced, passing=passing._replace(token=cause.passing_token))
                 return replace(
-                    reduced, relevant=shown, conflict=cause.sentence, cause_steps=cause.steps
+                    reduced,
+                    relevant=shown,
+                    conflict=cause.sentence,
+                    cause_steps=cause.steps,
+                    statements=cause.statements,
                 )
-            return replace(reduced, conflict=conflict_of(failing, rerun))
+            conflict = conflict_of(failing, rerun)
+            if conflict is None:
+                return reduced
+            return replace(reduced, conflict=conflict.sentence, variable=conflict.place)
+
+
+@contextmanager
+def without_gc() -> Generator[None]:
+    """Switch automatic garbage collection off: its timing would make equal runs differ."""
+    enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if enabled:
+            gc.enable()

@@ -36,6 +36,7 @@ import gc
 import os
 import socket
 import struct
+from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -43,19 +44,29 @@ from itertools import count, cycle
 from os import access, unlink  # before a test replaces them, to forbid calls that block
 from selectors import EVENT_READ, EVENT_WRITE, SelectorKey, SelectSelector
 from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOCKET
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.sandbox.asyncio_internals import abandon_transport, run_handle
-from effactor_interpreters.simulation.sandbox.guard import escape
-from effactor_interpreters.simulation.sandbox.patches import current_world
+from effactor_interpreters.simulation.internals.asyncio_internals import (
+    abandon_transport,
+    run_handle,
+)
+from effactor_interpreters.simulation.internals.current import Current
+from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Sequence
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor.faults._fault import Kind
+    from effactor_interpreters.simulation.internals.handles import SimulatedHandle
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+    from effactor_interpreters.simulation.world.participants import Participants
+    from effactor_interpreters.simulation.world.record import RunRecord
+    from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 AF_UNIX: Final[int] = getattr(socket, "AF_UNIX", -2)
 
@@ -84,6 +95,15 @@ _SPLITS: Final = 12
 
 _ANY: Final[dict[int, str]] = {AF_INET: "0.0.0.0", AF_INET6: "::"}  # noqa: S104 - in memory
 _MAPPED: Final = "::ffff:"
+
+_TRANSFER: Final = 0.001
+"""Seconds that a packet takes once packets have long kept the clock still."""
+
+_SLOW_TRANSFER: Final = 0.25
+"""The same in the last quarter of a run's steps."""
+
+_BUSY_PART: Final = 10
+"""Packets take time after they have kept the clock still for `max_steps` divided by this."""
 
 
 def _failure(code: int) -> OSError:
@@ -121,6 +141,10 @@ class Gateway(Protocol):
 class Network(SelectSelector):
     """The sockets of one run, and the selector of its loop.
 
+    Args:
+        call_soon: That of the loop.
+        fault: Decides which outcome a fault of a kind has at an address; None if all goes well.
+
     Attributes:
         sockets: Those that are open, by file descriptor.
         transports: asyncio's own table of them.
@@ -132,9 +156,29 @@ class Network(SelectSelector):
         splits: How many more packets may arrive in two parts.
     """
 
-    def __init__(self, world: SimulatedWorld) -> None:
+    def __init__(
+        self,
+        *,
+        clock: VirtualClock,
+        counters: Counters,
+        participants: Participants,
+        record: RunRecord,
+        scheduler: EventScheduler,
+        threads: SimulatedThreads,
+        max_delay: float,
+        call_soon: Callable[..., SimulatedHandle],
+        fault: Callable[[Kind, str, Sequence[str]], str | None],
+    ) -> None:
         super().__init__()
-        self.world: SimulatedWorld = world
+        self.clock = clock
+        self.counters = counters
+        self.record = record
+        self.threads = threads
+        self.max_delay = max_delay
+        self.call_soon = call_soon
+        self._participants = participants
+        self._scheduler = scheduler
+        self._fault = fault
         self.sockets: WeakValueDictionary[int, MemorySocket] = WeakValueDictionary()
         self.transports: WeakValueDictionary[int, Any] = WeakValueDictionary()
         self.unix_servers: dict[Any, int] = {}
@@ -143,10 +187,11 @@ class Network(SelectSelector):
         self.outside: dict[object, Callable[[MemorySocket, object], Gateway]] = {}
         self.files: list[str] = []
         self.splits: int = _SPLITS
-        self._fds, self._ports = count(FIRST_FD), cycle(_PORTS)
+        self._fds = count(FIRST_FD)
+        self._ports = cycle(_PORTS)
         self._busy_until = self._busy_since = -1  # a time, and a step
         self._collects = gc.isenabled()
-        if not world.loop().is_closed():  # else `end` may never come
+        if not record.has_ended:  # else `end` may never come
             gc.disable()
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
@@ -166,34 +211,37 @@ class Network(SelectSelector):
 
     def expect(self, fd: int, packets: list[Packet], gateway: Gateway | None) -> None:
         """Let one of them arrive. Once packets have long kept the clock still, they take time."""
-        world = self.world
         ways: dict[Any, Any] = {each: partial(self._arrive, fd, each) for each in packets}
-        if world.nanoseconds > self._busy_until:
-            self._busy_until, self._busy_since = world.nanoseconds, world.steps
+        if self.clock.nanoseconds > self._busy_until:
+            self._busy_until = self.clock.nanoseconds
+            self._busy_since = self.counters.steps
         if gateway is None:
-            arrive = partial(world.expect, world.sender(), SCENARIO, ways, prompt=True)
+            arrive = partial(
+                self._scheduler.expect, self._participants.sender(), SCENARIO, ways, prompt=True
+            )
         else:
-            arrive = partial(world.expect, gateway.sender, gateway.path, ways, prompt=True)
-        if world.steps - self._busy_since < world.max_steps // 10:
+            arrive = partial(
+                self._scheduler.expect, gateway.sender, gateway.path, ways, prompt=True
+            )
+        if self.counters.steps - self._busy_since < self.counters.max_steps // _BUSY_PART:
             arrive()
         else:  # near the limit of steps, longer: a loop may be waiting for a distant timer
-            seconds = 0.001 if world.steps < world.max_steps * 3 // 4 else 0.25
-            self._busy_until = world.call_later(seconds, arrive, "transfer of a packet").when
+            seconds = (
+                _TRANSFER
+                if self.counters.steps < self.counters.max_steps * 3 // 4
+                else _SLOW_TRANSFER
+            )
+            self._busy_until = self._scheduler.call_later(
+                seconds, arrive, "transfer of a packet"
+            ).when
 
     def _arrive(self, fd: int, packet: Packet) -> None:
         if receiver := self.sockets.get(fd):  # events are kept, and must not keep it open
             receiver._arrive(packet)
 
-    def fault(self, kind: Any, address: str, *outcomes: str) -> str | None:
+    def fault(self, kind: Kind, address: str, *outcomes: str) -> str | None:
         """Decide what goes wrong with a connection to *address*; None if all goes well."""
-        world, injector = self.world, self.world.injector
-        if injector is None or not address:
-            return None
-        outcome = injector.call(kind, address, outcomes)
-        if outcome is not None:
-            words = world.record.faults[-1].event.describe().removeprefix("fault: ")
-            world.note("fault", world.sender(), world.sender(), words)
-        return outcome
+        return self._fault(kind, address, outcomes) if address else None
 
     def end(self) -> None:
         """Close all that is left, so that no finalizer warns, or acts in a later run."""
@@ -206,6 +254,10 @@ class Network(SelectSelector):
                 unlink(path)  # noqa: PTH108
         if self._collects:
             gc.enable()
+
+
+network_opener: Final = Current[Callable[[], Network]]()
+"""Returns the network of the run, which is made on first use: most runs have none."""
 
 
 class MemorySocket(socket.socket):
@@ -232,15 +284,21 @@ class MemorySocket(socket.socket):
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: None = None
     ) -> None:
-        family, no_wait = AF_INET if family == -1 else family, getattr(socket, "SOCK_NONBLOCK", 0)
+        family = AF_INET if family == -1 else family
+        no_wait = getattr(socket, "SOCK_NONBLOCK", 0)
         if family not in {*_ANY, AF_UNIX} or type not in {-1, SOCK_STREAM, SOCK_STREAM | no_wait}:
             raise escape("a socket for UDP, or any other than TCP and Unix streams,")
-        self.family, self.proto = socket.AddressFamily(family), max(proto, 0)
-        self._io_refs, self._closed = 0, False
+        self.family = socket.AddressFamily(family)
+        self.proto = max(proto, 0)
+        self._io_refs = 0
+        self._closed = False
+        # A larger type has the flag `SOCK_NONBLOCK`.
         self._timeout = 0.0 if type > SOCK_STREAM else socket.getdefaulttimeout()
         self._options: dict[tuple[int, int], Any] = {**_BUFFERS}
         self._unread = bytearray()
-        self._network: Network = cast("Any", current_world()).loop().open_network()
+        open_network = network_opener.get()
+        assert open_network is not None
+        self._network: Network = open_network()
         self._fd = next(self._network._fds)
         self._network.sockets[self._fd] = self
         if family != AF_UNIX:
@@ -256,15 +314,18 @@ class MemorySocket(socket.socket):
         return self._network.sockets.get(self._peer_fd)
 
     def _is_late(self) -> bool:
-        world = self._network.world
-        is_overdue = bool(self._news) and self._sent_at < world.nanoseconds
-        return is_overdue and self._timeout == 0 and world.conditions.max_delay > 0
+        network = self._network
+        # The clock has moved although the packet has not arrived: it is late, and hidden from
+        # `recv`.
+        is_overdue = bool(self._news) and self._sent_at < network.clock.nanoseconds
+        return is_overdue and self._timeout == 0 and network.max_delay > 0
 
     def _readable(self) -> int:
         return max(0, len(self._unread) - (self._in_flight if self._is_late() else 0))
 
     def _room(self) -> int:
-        peer, own = self._peer(), int(self._options[SOL_SOCKET, SO_SNDBUF])
+        peer = self._peer()
+        own = int(self._options[SOL_SOCKET, SO_SNDBUF])
         return own + int(peer._options[SOL_SOCKET, SO_RCVBUF]) - len(peer._unread) if peer else own
 
     def ready(self) -> int:
@@ -277,6 +338,7 @@ class MemorySocket(socket.socket):
     def _watchers(self) -> list[Any]:
         """List the handles of its reader and writer, if they are ready."""
         key = self._network.get_map().get(self._fd) if self._fd >= 0 else None
+        # asyncio keeps the handles of reader and writer as a pair in the data of the key.
         events = enumerate((EVENT_READ, EVENT_WRITE))
         return [key.data[n] for n, event in events if key and key.events & event & self.ready()]
 
@@ -284,12 +346,16 @@ class MemorySocket(socket.socket):
         """Expect an arrival if there is news, or if its reader or writer is ready."""
         if self._is_expecting or self._fd < 0 or not (self._news or self._watchers()):
             return
-        self._is_expecting, network, size, cuts = True, self._network, self._in_flight, [""]
+        self._is_expecting = True
+        network = self._network
+        size = self._in_flight
+        cuts = [""]
         # To split the replies of a real server would test its driver, and not the user's code.
         may_split = size > 1 and self.family != AF_UNIX and self._gateway is None
-        if may_split and network.world.conditions.max_delay > 0:
-            network.world.options.left_out["other ways to split packets"] = None
+        if may_split and network.max_delay > 0:
+            network.record.left_out["other ways to split packets"] = None
             if network.splits > 0 and self._sent_at >= 0:
+                # In a very short packet, the further cuts would be the same.
                 cuts = list(_CUTS)[:size]
         network.expect(self._fd, [Packet(cut, self._words(), size) for cut in cuts], self._gateway)
 
@@ -303,7 +369,7 @@ class MemorySocket(socket.socket):
         return words.replace("{here}", here).replace("{there}", there)
 
     def _arrive(self, packet: Packet) -> None:
-        self._network.world.used()
+        self._network.record.used()
         packet.words, packet.size = self._words(), self._in_flight  # more may have been sent
         self._in_flight -= _CUTS[packet.cut](self._in_flight)
         if packet.cut:
@@ -314,15 +380,15 @@ class MemorySocket(socket.socket):
         self._call_soon(self._notify, self._watchers())
 
     def _call_soon(self, callback: Callable[..., None], *args: object) -> None:
-        self._network.world.loop().call_soon(callback, *args).woken_by_socket = self._woken
+        self._network.call_soon(callback, *args).woken_by_socket = self._woken
 
     def _notify(self, handles: list[Any]) -> None:
         self._is_expecting = False  # not before: the tasks that one read wakes precede the next
-        first_event = self._network.world.events + 1
+        first_event = self._network.counters.events + 1
         for handle in handles:
             if not handle.cancelled():
                 run_handle(handle)
-        self._woken = range(first_event, self._network.world.events + 1)
+        self._woken = range(first_event, self._network.counters.events + 1)
         if self._news:
             self.poll()
         # After the callbacks that they have queued, which often remove the reader or writer.
@@ -331,7 +397,7 @@ class MemorySocket(socket.socket):
     def _tell(self, news: str, data: bytes = b"") -> None:
         """Learn what the other end has done."""
         if not self._news:
-            self._sent_at = self._network.world.nanoseconds
+            self._sent_at = self._network.clock.nanoseconds
         self._news = news
         self._unread += data
         self._in_flight += len(data)
@@ -339,12 +405,12 @@ class MemorySocket(socket.socket):
 
     def _check(self, code: int = 0) -> None:
         """Begin a call: raise the error of that number, or that of a closed socket."""
-        self._network.world.used()
+        self._network.record.used()
         if code or self._fd < 0:
             raise _failure(errno.EBADF if self._fd < 0 else code)
 
     def _blocks_thread(self) -> bool:
-        return self._timeout != 0 and self._network.world.threads.running is not None
+        return self._timeout != 0 and self._network.threads.running is not None
 
     def _block_thread(self, call: str, event: int) -> None:
         """In a blocking call of a thread, let others run until it is ready for *event*."""
@@ -354,7 +420,7 @@ class MemorySocket(socket.socket):
         def is_ready() -> bool:
             return self._fd < 0 or bool(self.ready() & event)
 
-        threads = self._network.world.threads
+        threads = self._network.threads
         if is_ready():
             threads.let_others_run(f"socket.{call}")
         if not is_ready():
@@ -390,8 +456,10 @@ class MemorySocket(socket.socket):
         """Tell whether its name is *address*, or stands for all addresses of this host."""
         if self.family == AF_UNIX or isinstance(address, str | bytes):
             return bool(self._name == address)
-        own, host = self._name[0], address[0].removeprefix(_MAPPED)
+        own = self._name[0]
+        host = address[0].removeprefix(_MAPPED)
         takes_6 = own == _ANY[AF_INET6]
+        # A socket at `::` also takes IPv4, unless it has the option against that.
         takes_4 = takes_6 and not self._options.get((socket.IPPROTO_IPV6, socket.IPV6_V6ONLY))
         is_local = (takes_4 or own == _ANY[AF_INET]) and host.startswith(("127.", "0."))
         is_own = own == host or is_local or (takes_6 and host == "::1")
@@ -403,9 +471,12 @@ class MemorySocket(socket.socket):
         if self.family != AF_UNIX and not name[1]:
             used = {each._name[1] for each in others if each.family != AF_UNIX}
             name = (name[0], next(n for n in self._network._ports if n not in used), *name[2:])
-        before, self._name = self._name, name
+        before = self._name
+        self._name = name
         for other in others:
             if other._is_bound and (other._answers(name) or self._answers(other._name)):
+                # Two sockets share an address only if both have the option. `SO_REUSEADDR` does not
+                # help against one that listens.
                 sharing = [getattr(socket, "SO_REUSEPORT", 0)]
                 sharing += [socket.SO_REUSEADDR] if other._backlog is None else []
                 keys = [(SOL_SOCKET, option) for option in sharing]
@@ -429,7 +500,8 @@ class MemorySocket(socket.socket):
     def listen(self, _backlog: int = 0, /) -> None:
         self._check()
         self._take_name(self._name)
-        self._is_bound, self._backlog = True, self._backlog or []
+        self._is_bound = True
+        self._backlog = self._backlog or []
 
     def accept(self) -> tuple[socket.socket, Any]:
         self._check(errno.EINVAL if self._backlog is None else 0)
@@ -447,14 +519,17 @@ class MemorySocket(socket.socket):
         self._check()
         if self._peer_fd >= 0:
             return errno.EISCONN
-        network, address = self._network, self._address(address)
+        network = self._network
+        address = self._address(address)
         if self.family != AF_UNIX:
-            loopback, unknown = "127.0.0.1" if "." in address[0] else "::1", _ANY[self.family]
+            loopback = "127.0.0.1" if "." in address[0] else "::1"
+            unknown = _ANY[self.family]
             if address[0] == unknown:
                 address = self._address((loopback, address[1]))
             host = loopback if self._name[0] == unknown else self._name[0]
             self._take_name(self._address((host, self._name[1])))
-        self._server, code = network.label(address), errno.ECONNREFUSED
+        self._server = network.label(address)
+        code = errno.ECONNREFUSED
         bound = (each for each in network.sockets.values() if each._is_bound)
         found = [each for each in bound if each._backlog is not None and each._answers(address)]
         lead_outside = network.outside.get(address if self.family == AF_UNIX else address[:2])
@@ -467,6 +542,7 @@ class MemorySocket(socket.socket):
                 found[0]._admit(self, address)
             elif lead_outside is not None:
                 self._gateway = lead_outside(self, address)
+        # A non-blocking connect over TCP reports its result later, through `SO_ERROR`.
         if self._timeout != 0 or self.family == AF_UNIX:
             return code
         self._error = code
@@ -489,7 +565,8 @@ class MemorySocket(socket.socket):
     def join(self, other: MemorySocket) -> None:
         """Connect it with another one."""
         for end, peer in ((self, other), (other, self)):
-            end._peer_fd, end._peer_name = peer._fd, end._address(peer._name)
+            end._peer_fd = peer._fd
+            end._peer_name = end._address(peer._name)
             end._can_send = end._can_receive = True
 
     def _reset(self) -> None:
@@ -511,9 +588,10 @@ class MemorySocket(socket.socket):
     def _real_close(self) -> None:
         if self._fd < 0:
             return
-        self._network.world.used()
+        self._network.record.used()
         self._network.sockets.pop(self._fd, None)
         if peer := self._peer():
+            # As in TCP, to close with unread data resets the connection.
             if self._unread or self._options.get((SOL_SOCKET, socket.SO_LINGER)) == _NO_LINGER:
                 peer._reset()
             else:
@@ -531,19 +609,24 @@ class MemorySocket(socket.socket):
             raise escape("socket.send with MSG_OOB")
         self._block_thread("send", EVENT_WRITE)
         # No view in a variable: a traceback would keep it, and lock the caller's buffer.
-        peer, size = self._peer(), memoryview(data).nbytes
+        peer = self._peer()
+        size = memoryview(data).nbytes
         is_broken = not self._can_send or (peer is None and self.family == AF_UNIX)
         self._check(self.getsockopt(SOL_SOCKET, socket.SO_ERROR) or errno.EPIPE * is_broken)
+        # A blocking send on the loop's thread could not wait for more room, so all must fit.
         if self._room() < (1 if self._timeout == 0 or self._blocks_thread() else size):
             raise self._would_block("send")
         sent = bytes(memoryview(data).cast("B")[: self._room()])
         if sent and peer:
             lost = self._network.fault("reset", self._server, "", "half")
+            # With the fault `reset`, nothing or the first half arrives before the connection
+            # breaks.
             if arrives := sent if lost is None else sent[: len(sent) // 2 if lost else 0]:
                 peer._tell("data", arrives)
             if lost is not None:
                 peer._reset()
                 self._reset()
+        # The other end is closed: the first send succeeds, and causes a reset.
         elif sent:
             self._reset()
         return len(sent)
@@ -591,7 +674,9 @@ class MemorySocket(socket.socket):
         self._check()
         known = {socket.SO_TYPE: self.type, socket.SO_ACCEPTCONN: int(self._backlog is not None)}
         if (level, option) == (SOL_SOCKET, socket.SO_ERROR):
-            known[option], self._error = self._error, 0
+            # Reading the error clears it.
+            known[option] = self._error
+            self._error = 0
         value = self._options.get((level, option), known.get(option, 0) * (level == SOL_SOCKET))
         if size and not isinstance(value, bytes):  # such as the credentials of the peer
             raise escape(f"socket.getsockopt({level}, {option}, {size})")

@@ -33,7 +33,8 @@ from typing_extensions import override
 from effactor._arguments import imported
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.sandbox.guard import escape, outside_simulation
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.guard import outside_simulation
 from effactor_interpreters.simulation.servers import postgres_messages as wire
 from effactor_interpreters.simulation.servers.links import (
     REPLY_TIMEOUT,
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 T = TypeVar("T")
 
@@ -68,6 +69,7 @@ FROM pg_attrdef JOIN pg_class ON pg_class.oid = adrelid GROUP BY relname
 """
 _INSERT: Final = re.compile(r"(?i)\b(?:insert\s+into|copy)\s+(?:\S+\.)?\"?(\w+)")
 _DEADLOCK: Final = "40P01"
+"""The SQLSTATE `deadlock_detected`."""
 _SHOWN: Final = 2
 """So many statements of one request are shown."""
 
@@ -195,6 +197,7 @@ class PostgresLink(ServerLink):
                 return None
             messages.append(message)
             following = bytes(self.from_client[message.end : message.end + 1])
+            # If a Sync follows the end of COPY, it belongs to the same request.
             ends_copy = message.kind in wire.COPY_ENDS and following != wire.SYNC
             if message.kind in wire.FLUSHES or ends_copy:
                 return self._request_of(messages)
@@ -206,6 +209,7 @@ class PostgresLink(ServerLink):
         if data.startswith(TLS_HANDSHAKE):
             raise escape("TLS to Postgres", WITHOUT_TLS)
         size = int.from_bytes(data[:4])
+        # It begins with its length and a code, of four bytes each.
         if len(data) < max(size, 8):
             return None
         message = bytes(data[:size])
@@ -213,6 +217,7 @@ class PostgresLink(ServerLink):
         code = int.from_bytes(message[4:8])
         if code in wire.ENCRYPTION_CODES:
             self._postgres.has_refused_tls = True
+            # The server's "no", after which a client may continue without encryption.
             self.end.send(b"N")
             return None
         if code == wire.CANCEL_CODE:
@@ -330,9 +335,11 @@ class PostgresLink(ServerLink):
             case _:
                 pass
         if message.kind == wire.READY:
+            # The other states are in a transaction, and in one that has failed.
             self._is_idle = message.body == b"I"
         elif message.kind == wire.COMMAND_COMPLETE:
             self._is_idle = False  # until the next Sync says otherwise
+        # Each entry holds all the letters that can end its reply.
         if due and message.kind in due[0]:
             due.popleft()
 
@@ -345,7 +352,7 @@ class PostgresLink(ServerLink):
             self._due.popleft()
         self._is_skipping = not self._due
         if wire.error_field(body, b"C") == _DEADLOCK:
-            self._postgres.world.connections.note_server_choice("other victims of a deadlock")
+            self._postgres.connections.note_server_choice("other victims of a deadlock")
 
 
 def _joined(statements: Sequence[str]) -> str:
@@ -361,8 +368,10 @@ class PostgresServer(RealServer[PostgresLink]):
         has_logins: Whether a client has begun to log in without it.
     """
 
-    def __init__(self, world: SimulatedWorld, url: ServerUrl, watcher: PostgresWatcher) -> None:
-        super().__init__(world, url)
+    def __init__(
+        self, connections: OpenConnections, url: ServerUrl, watcher: PostgresWatcher
+    ) -> None:
+        super().__init__(connections, url)
         self.has_refused_tls: bool = False
         self.has_logins: bool = False
         self._watcher = watcher
@@ -370,12 +379,14 @@ class PostgresServer(RealServer[PostgresLink]):
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> PostgresLink:
-        self.world.options.left_out["two statements that Postgres executes at the same time"] = None
+        self.connections.record.left_out[
+            "two statements that Postgres executes at the same time"
+        ] = None
         return PostgresLink(self, client, address)
 
     def check_sql(self, sql: str, place: str) -> None:
         """Note what in some SQL depends on the server's clock or random numbers."""
-        self.world.connections.check_sql("Postgres", sql, place)
+        self.connections.check_sql("Postgres", sql, place)
 
     def check_statement(self, sql: str) -> None:
         """The same for a statement, and for the defaults of a table to which it adds rows."""
@@ -418,9 +429,7 @@ class PostgresServer(RealServer[PostgresLink]):
     @override
     def resumed_among_several(self) -> None:
         # Its queue is not fair: after an UPDATE, all who wait race for the new version of the row.
-        self.world.connections.note_server_choice(
-            "other orders of statements that one commit wakes"
-        )
+        self.connections.note_server_choice("other orders of statements that one commit wakes")
 
     @override
     def interrupt(self) -> None:

@@ -8,7 +8,6 @@ holds, such as permits, is what it would still give back at its end, and that is
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
@@ -25,7 +24,7 @@ from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item
 from effactor_interpreters.runtime.state.replies import ROOM_OF, ProgramWait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
-from effactor_interpreters.simulation.sandbox.asyncio_internals import (
+from effactor_interpreters.simulation.internals.asyncio_internals import (
     awaited_by,
     gathered_by,
     shielded_by,
@@ -72,6 +71,8 @@ class AsyncioWait:
         self.calls: list[ThreadCall] = []
         awaited = [future, gathered_by(future), shielded_by(future)]
         self.tasks: list[SimulatedTask[Any]] = _tasks_in(awaited)
+        # asyncio keeps no record of who waits for what, so it is read from the variables of the
+        # library's frames.
         for frame in frames_of(suspended):
             if is_users(frame.f_code.co_filename):
                 self._place = f" at {line_of(frame)}"
@@ -85,7 +86,9 @@ class AsyncioWait:
                     self.holder = getattr(owner, "effactor_holder", "")
             holder = getattr(owner, "_owner_task", None)
             if isinstance(holder, SimulatedTask):  # of a Lock of anyio
-                self._thing, self.holder = f"a {type(owner).__name__}", holder.effactor_path
+                self._thing = f"a {type(owner).__name__}"
+                self.holder = holder.effactor_path
+        # Those frames also name the waiting task itself.
         self.tasks = [task for task in self.tasks if task.get_coro() is not suspended]
 
     @property
@@ -109,46 +112,8 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
     return [task for task in found if hasattr(task, "effactor_path") and not task.done()]
 
 
-DURABLE_RUN: Final = "/run "
-"""How the name of a durable step begins; the id of its run follows."""
-
-
-class Clients:
-    """Gives tasks and the steps of durable runs names that people can read.
-
-    Tokens know each by its path, which therefore stays.
-
-    Attributes:
-        names: Paths for people such as `/pay#1`, by path.
-        durable_steps: The paths of the programs that perform the steps of durable runs.
-    """
-
-    def __init__(self) -> None:
-        self.names: dict[str, str] = {}
-        self.durable_steps: set[str] = set()
-        self._counts: Counter[str] = Counter()
-
-    def name_step(self, path: str, key: str) -> None:
-        """Name a step of a durable run after the run, with whose id its key begins."""
-        if path not in self.durable_steps:
-            self.durable_steps.add(path)
-            self.names[path] = DURABLE_RUN + key.rsplit("/", 2)[0]
-
-    def call(self, path: str, name: str) -> str:
-        """Give a path a name for people; return it with its number."""
-        function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`
-        name = function if function.isidentifier() else name.replace("/", "|")
-        self._counts[name] += 1
-        numbered = f"{name}#{self._counts[name]}"
-        self.names[path] = f"/{numbered}"
-        return numbered
-
-    def name(self, path: str) -> str:
-        """Return the name for people, without a slash."""
-        return self.names.get(path, path)[1:]
-
-
 _SHOWN: Final = 3
+"""So many holders are named in a sentence."""
 
 
 @dataclass(slots=True, eq=False)
@@ -284,6 +249,7 @@ class WaitForGraph:
         try:
             graph.prepare()
         except CycleError as error:
+            # `graphlib` repeats the first node of a cycle at its end.
             return list(error.args[1][:-1])
         return []
 
@@ -317,6 +283,7 @@ def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]
     frames = fiber.frames
     while frames is not None:
         kind, payload, frames = frames
+        # A permit that is held shows as a finalizer that will release it.
         if kind == ENSURE and isinstance(payload, FlatMap):
             function: Any = payload.function
             release = function.program if isinstance(function, Always) else None

@@ -1,4 +1,4 @@
-"""Replace attributes of modules for a while, and find the simulated world that runs now.
+"""Replace attributes of modules for a while.
 
 After `from time import time` a module has a name of its own for the function, which a
 patch of `time.time` does not reach. So these names are looked for, in the modules of the
@@ -23,21 +23,21 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
-import threading
-from contextlib import contextmanager
 from functools import cache
 from itertools import count
 from pathlib import Path
 from types import FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Concatenate, Final, TypeVar
 from weakref import ref
 
 from typing_extensions import override
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Generator, Iterator
+    from collections.abc import Callable, Container, Iterator
 
-    from effactor_interpreters.simulation.world.world import SimulatedWorld
+    from effactor_interpreters.simulation.internals.current import Current
+
+T = TypeVar("T")
 
 added: Final[dict[int, int]] = {}
 """When each object was last added in this run, by its address. One for all, so copies agree."""
@@ -90,6 +90,7 @@ class StableSet(set[Any], metaclass=ProxyMeta):
 
     @override
     def __iter__(self) -> Any:
+        # Numbers and texts have no entry, and keep their order, because the sort is stable.
         ordered = sorted(super().__iter__(), key=lambda item: added.get(id(item), 0))
         # The real iterator raises if the set changes meanwhile, which is a bug worth finding.
         return (item for _, item in zip(super().__iter__(), ordered, strict=False))
@@ -117,56 +118,6 @@ def _has_packages(folder: Path) -> bool:
     return any(folder.glob("*.dist-info"))  # whatever its name is, as after `pip --target`
 
 
-# Innermost last, and the thread that runs them. A list and no context variable: the
-# patched functions must be fast for code outside of simulations.
-_active: list[SimulatedWorld] = []
-_owner: list[int] = [0]
-
-
-def current_world() -> SimulatedWorld | None:
-    """Return the world that runs on this thread.
-
-    Returns:
-        The innermost one; None outside of simulations, and on other threads.
-    """
-    if _active and _owner[0] == threading.get_ident():
-        return _active[-1]
-    return None
-
-
-def latest_world() -> SimulatedWorld | None:
-    """Return the world that runs, on whatever thread."""
-    return _active[-1] if _active else None
-
-
-def is_suspended() -> bool:
-    """Tell whether the simulation runs in no thread."""
-    return not _owner[0]
-
-
-def enter(world: SimulatedWorld) -> int:
-    """Make a world the current one."""
-    _active.append(world)
-    outer, _owner[0] = _owner[0], threading.get_ident()
-    return outer
-
-
-def leave(outer: int) -> None:
-    """Make the world before it the current one again."""
-    _owner[0] = outer
-    _active.pop()
-
-
-@contextmanager
-def moved_to(thread: int | None) -> Generator[None]:
-    """Let the simulation run in the thread of that identity; with None, in no thread."""
-    outer, _owner[0] = _owner[0], thread or 0
-    try:
-        yield
-    finally:
-        _owner[0] = outer
-
-
 def _set_in_c_class(cls: type, name: str, value: object) -> None:
     """Do what `setattr` refuses to do for a class that is written in C."""
     (attributes,) = gc.get_referents(vars(cls))  # the dict behind the read-only view
@@ -191,6 +142,7 @@ class Patches:
     def put(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute."""
         real = getattr(owner, name, None)
+        # A function in C is replaced by one in Python.
         if isinstance(owner, ModuleType) and type(value) is FunctionType is not type(real):
             value = staticmethod(value)  # as the real one, it is no method if a class keeps it
         self._saved.append((owner, name, real, name in vars(owner)))
@@ -203,12 +155,22 @@ class Patches:
         self._saved_of_c_classes.append((cls, name, vars(cls)[name]))
         _set_in_c_class(cls, name, method)
 
-    def put_inside(self, owner: Any, name: str, simulated: Callable[..., Any]) -> None:
-        """Replace a function, if it exists, within simulations; *simulated* gets the world, too."""
+    def put_inside(
+        self,
+        current: Current[T],
+        owner: Any,
+        name: str,
+        simulated: Callable[Concatenate[T, ...], Any],
+    ) -> None:
+        """Replace a function, if it exists, within simulations.
+
+        Args:
+            current: The part of the running simulation that *simulated* gets as its first argument.
+        """
 
         def call(*args: Any, **kwargs: Any) -> Any:
-            world = current_world()
-            return real(*args, **kwargs) if world is None else simulated(world, *args, **kwargs)
+            part = current.get()
+            return real(*args, **kwargs) if part is None else simulated(part, *args, **kwargs)
 
         real: Any = getattr(owner, name, None)
         if isinstance(owner, type) and owner.__flags__ & _IMMUTABLE:
@@ -292,9 +254,11 @@ class _Holders:
             return
         space = object.__getattribute__(module, "__dict__")  # a lazy module stays unloaded
         before = self._found.get(name)
+        # The same module with as many globals as before is taken to be unchanged.
         if before is not None and before[1] == len(space) and before[0]() is module:
             return
         file = space.get("__file__")
+        # Of the modules without a file, only `__main__` is the user's, as in a notebook.
         if name == "__main__" if file is None else not is_machinery(str(file)):
             names = tuple(n for n, v in space.items() if id(v) in known)
             names += ("set",) if is_wanted_in(space) else ()

@@ -1,0 +1,83 @@
+"""`FailureFacts`: what is known about a failure, from which all reports are written."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from effactor.traces._record import TraceRecord
+from effactor.traces._trace import Trace
+from effactor_interpreters.simulation.choices.servers import NO_SERVERS
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.choices.servers import RealServers
+
+
+class RacingStatement(NamedTuple):
+    """One of the two statements whose order decides a failure.
+
+    Attributes:
+        text: Its short form; for a commit, that of the write which it makes visible.
+        is_commit: Whether it is a commit, and *text* that of its write.
+    """
+
+    text: str
+    is_commit: bool
+
+    @property
+    def verb(self) -> str:
+        """What its sender did with *text*."""
+        return "committed" if self.is_commit else "ran"
+
+
+@dataclass(frozen=True, slots=True)
+class FailureDetails:
+    """What the sentences of a failure were made from, so that no report has to parse them.
+
+    Attributes:
+        variable: The place that `conflict` names, such as `rows['balance']`; empty for none.
+        statements: The two statements that `conflict` names, in their order; empty for none.
+        has_cancellation: Whether a deviation is a cancellation of `cancel_anywhere`.
+        has_late_event: Whether a deviation has made an event late.
+    """
+
+    variable: str = ""
+    statements: tuple[RacingStatement, ...] = ()
+    has_cancellation: bool = False
+    has_late_event: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class FailureFacts:
+    """The fields of `Failure`, which describes them, and adds the methods that write reports."""
+
+    error: BaseException
+    token: str
+    deviations: tuple[str, ...]
+    trace: Trace
+    scenario: str = ""
+    schedule: int = 0
+    schedules: int = 0
+    strategy: str = ""
+    seed: int = 0
+    steps: tuple[int, ...] = ()
+    relevant: tuple[int, ...] = ()
+    passing: tuple[str, ...] = ()
+    faults: tuple[str, ...] = ()
+    fault_steps: tuple[int, ...] = ()
+    conditions: tuple[str, ...] = ()
+    reruns: int = 0
+    conflict: str = ""
+    died: tuple[str, ...] = ()
+    late: tuple[TraceRecord, ...] = ()
+    passing_token: str = ""
+    program: Any = field(default=None, repr=False, compare=False)
+    dead_letters: tuple[TraceRecord, ...] = ()
+    clients: dict[str, str] = field(default_factory=dict[str, str])
+    runs_in_asyncio_order: int = 0
+    is_cut_short: bool = False
+    cause_steps: tuple[int, ...] = ()
+    servers: RealServers = field(default=NO_SERVERS, repr=False, compare=False)
+    race: str = ""
+    command: str = ""
+    details: FailureDetails = field(default_factory=FailureDetails, repr=False, compare=False)
