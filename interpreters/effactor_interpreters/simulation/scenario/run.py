@@ -43,12 +43,9 @@ from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.in_flight import Order
 from effactor_interpreters.simulation.faults.events import Swarm
-from effactor_interpreters.simulation.footprints.footprint import track
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.simulation.reports.explain import place
 from effactor_interpreters.simulation.sandbox.call_sites import place
-from effactor_interpreters.simulation.sandbox.guard import Inside, current_campaign, guarded
-from effactor_interpreters.simulation.sandbox.patches import Patches
+from effactor_interpreters.simulation.sandbox.guard import current_campaign, guarded
 from effactor_interpreters.simulation.sandbox.tracked_objects import track
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.arguments import (

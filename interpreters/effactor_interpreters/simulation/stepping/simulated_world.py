@@ -167,7 +167,6 @@ class SimulatedWorld:
         self.conditions: Conditions = conditions
         self.names: SystemNames = SystemNames()
         self.databases: dict[str, SqliteDatabase] = {}
-        self._redis = MemoryServers(self.clock, self.record.used)
         self.injector: FaultInjector | None = None
 
         # The state of the run.
@@ -175,6 +174,7 @@ class SimulatedWorld:
         self.counters = Counters()
         self.participants = Participants()
         self.record = RunRecord(self.virtual_clock, self.footprints)
+        self._redis = MemoryServers(self.clock, self.record.used)
         self.chance = Randomness(seed, self.footprints)
         self.unheard = Unheard(self.participants, self.record, conditions.max_delay)
         self.fault_history = FaultHistory()
