@@ -10,9 +10,10 @@ from typing import Any
 
 import effactor.programs._structure as structure
 from effactor._declared import declared_fields, pydantic_extras
-from effactor._quoting import class_of, names_in_repr, repr_fields
+from effactor._quoting import class_of, names_in_repr, one_line, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.actors._timers import Timer
+from effactor.programs._names import shown
 
 _ABSENT = object()
 
@@ -83,3 +84,22 @@ def _values(value: object, names: tuple[str, ...]) -> list[tuple[str, object]]:
     """List these attributes with their values, without those that were never set."""
     pairs = [(name, getattr(value, name, _ABSENT)) for name in names]
     return [(name, content) for name, content in pairs if content is not _ABSENT]
+
+
+def brief(value: object, width: int = 60) -> str:
+    """Return the short text of a message, without the names of its fields.
+
+    Args:
+        width: The maximum number of characters.
+
+    Returns:
+        `Look('tea')` for what `shown` writes as `Look(sku='tea')`; for values
+        without fields the same as `shown`.
+    """
+    if isinstance(value, BaseException):
+        return shown(value, width)
+    fields = shown_fields(value)
+    if fields is None:
+        return shown(value, width)
+    inside = ", ".join(shown(content, width) for _, content in fields)
+    return one_line(f"{type(value).__name__}({inside})", width)

@@ -23,6 +23,7 @@ from effactor._arguments import Duration, check_type
 from effactor._typevars import A, E, In, M, Out, R
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
+from effactor.actors._checks import is_name
 from effactor.actors._context import Orchestration, Scheduling
 from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
 from effactor.actors._mailboxes import Mailbox
@@ -31,7 +32,6 @@ from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.actors._subscribed import SubscriptionLike, TopicLike
 from effactor.actors._supervision import StopMode, StopPolicy, SupervisorStrategy
-from effactor.programs._operation import is_name
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:

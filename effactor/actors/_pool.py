@@ -11,6 +11,7 @@ from typing_extensions import override
 from effactor._arguments import count
 from effactor._typevars import M
 from effactor.actors._actor import Actor
+from effactor.actors._checks import check_spawn
 from effactor.actors._supervision import (
     OneForOneStrategy,
     StopMode,
@@ -18,7 +19,6 @@ from effactor.actors._supervision import (
     SupervisorStrategy,
     a_strategy,
 )
-from effactor.programs._operation import check_spawn
 
 
 class PoolFront(Actor[Any]):

@@ -41,16 +41,12 @@ from effactor._arguments import Duration, count, waiting_time
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._typevars import E, E_co, In, Out, R, T, T_co
+from effactor.actors._addresses import remote_address
+from effactor.actors._checks import check_options, check_stop_mode
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._message import Query
 from effactor.errors import AskFailed, UnboundRef
-from effactor.programs._operation import (
-    Operation,
-    R_co,
-    check_options,
-    check_stop_mode,
-    remote_address,
-)
+from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:

@@ -11,17 +11,12 @@ import effactor.programs._structure as structure
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
 from effactor._typevars import E_co, M
+from effactor.actors._addresses import remote_address
+from effactor.actors._checks import a_ref, check_spawn, check_stop_mode
 from effactor.actors._ref import ActorRef, Join, Stop
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.errors import ActorNotFound
-from effactor.programs._operation import (
-    Operation,
-    R_co,
-    a_ref,
-    check_spawn,
-    check_stop_mode,
-    remote_address,
-)
+from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:

@@ -10,8 +10,9 @@ import effactor.programs._structure as structure
 from effactor._arguments import Duration, time_left
 from effactor._quoting import quoted
 from effactor._typevars import A_co, M
+from effactor.actors._checks import a_ref
 from effactor.actors._ref import ActorRef
-from effactor.programs._operation import Operation, a_ref
+from effactor.programs._operation import Operation
 from effactor.programs._program import Program
 
 

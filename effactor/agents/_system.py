@@ -14,13 +14,13 @@ from effactor._arguments import Duration, check_type, seconds
 from effactor._arguments import count as a_count
 from effactor._typevars import In, M, Out
 from effactor.actors._actor import Actor
+from effactor.actors._checks import check_spawn
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import SpawnOptions
 from effactor.actors._supervision import ShutdownMode, When
 from effactor.actors._task import Assignment, Task
 from effactor.agents._agent import AgentActor, AgentCard, check_agent, not_a_flow
 from effactor.agents._run import AgentRun
-from effactor.programs._operation import check_spawn
 from effactor.programs._program import Program
 from effactor.programs._structure import a_function
 from effactor_interpreters.runtime.interface.services import Services

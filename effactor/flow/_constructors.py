@@ -13,12 +13,12 @@ import effactor.flow._flow as nodes
 from effactor._arguments import Duration, count, seconds
 from effactor._quoting import quoted
 from effactor.actors._actor import Actor
+from effactor.actors._checks import check_spawn
 from effactor.actors._task import Assignment
 from effactor.agents._agent import AgentActor, check_agent
 from effactor.flow._flow import AnyFlow, Flow, a_flow, a_function
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
-from effactor.programs._operation import check_spawn
 
 I = TypeVar("I")  # noqa: E741 - for input
 O = TypeVar("O")  # noqa: E741 - for output

@@ -273,6 +273,11 @@ class Prefix:
         return name.startswith(self.text)
 
 
+MOST_WAITING: Final = 10_000
+"""How many messages may wait for a subscriber. What is published then is a dead letter for it: no
+publisher waits, and no mailbox grows without a bound."""
+
+
 @final
 @dataclass(frozen=True, slots=True)
 class Subscription(Generic[M]):

@@ -6,8 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, Literal
 
-from effactor._fields import shown_fields
-from effactor._quoting import class_of, one_line
+from effactor._quoting import class_of
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._names import shown
 from effactor.programs._operation import Operation
@@ -95,25 +94,6 @@ _SENTENCES: Final[dict[Kind, str]] = {
     "lookup": "look up {target}",
     "unstashed": "handles stashed {subject}",
 }
-
-
-def brief(value: object, width: int = 60) -> str:
-    """Return the short text of a message, without the names of its fields.
-
-    Args:
-        width: The maximum number of characters.
-
-    Returns:
-        `Look('tea')` for what `shown` writes as `Look(sku='tea')`; for values
-        without fields the same as `shown`.
-    """
-    if isinstance(value, BaseException):
-        return shown(value, width)
-    fields = shown_fields(value)
-    if fields is None:
-        return shown(value, width)
-    inside = ", ".join(shown(content, width) for _, content in fields)
-    return one_line(f"{type(value).__name__}({inside})", width)
 
 
 def sentence(record: TraceRecord) -> str:

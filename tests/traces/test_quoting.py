@@ -12,8 +12,8 @@ from common import Point
 from pydantic import BaseModel, Field
 
 from effactor._canonical import canonical
+from effactor._fields import brief
 from effactor._quoting import error_text, quoted
-from effactor.traces._record import brief
 
 
 @dataclass

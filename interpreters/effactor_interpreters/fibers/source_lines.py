@@ -6,7 +6,6 @@ import os
 import sysconfig
 from functools import cache
 from gc import get_referents
-from pathlib import Path
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -17,10 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-OWN_FOLDERS: Final = tuple(
-    str(Path(module.__file__ or "").parent) + os.sep
-    for module in (a_module_of_effactor, effactor_interpreters)
-)
+_OWN_FILES: Final = (a_module_of_effactor.__file__, effactor_interpreters.__file__)
+
+OWN_FOLDERS: Final = tuple(os.path.dirname(file) + os.sep for file in _OWN_FILES)  # noqa: PTH120 - pathlib loads slowly
 """The folders of effactor's own code. Reports leave their frames out, and show the user's."""
 
 

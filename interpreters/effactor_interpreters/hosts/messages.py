@@ -22,9 +22,9 @@ from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
 from effactor_interpreters.runtime.actors.finding import missing
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.streamed_reply import produce
-from effactor_interpreters.runtime.lifecycle import stop_requests
+from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
+from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
@@ -34,9 +34,9 @@ from effactor_interpreters.runtime.state.envelope import (
     item_of,
     reply_or_delivery,
 )
+from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import StopRequest
-from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 from effactor_interpreters.runtime.system.scheduled_messages import Tick
 
 if TYPE_CHECKING:
@@ -442,6 +442,6 @@ class CellProxy(RemoteCell):
 
     def _ended(self, result: CallResult) -> None:
         reason = result.value if result.outcome == "value" else "was lost with its host"
-        stop_requests.close(self, reason)
+        start_and_stop.close(self, reason)
         self.halt()
-        stop_requests.notify_of_end(self)
+        start_and_stop.notify_of_end(self)

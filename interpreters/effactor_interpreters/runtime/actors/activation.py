@@ -28,9 +28,8 @@ from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 from effactor_interpreters.runtime.actors.spawning import create
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, stopped
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
-from effactor_interpreters.runtime.state.blocked_senders import BlockedSender
 from effactor_interpreters.runtime.state.dead_letters import (
     UNDELIVERED,
     Refusal,
@@ -39,7 +38,7 @@ from effactor_interpreters.runtime.state.dead_letters import (
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised
 from effactor_interpreters.runtime.state.loop_checks import check_here
-from effactor_interpreters.runtime.state.mailbox import inbox_at_server
+from effactor_interpreters.runtime.state.mailbox import BlockedSender, inbox_at_server
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import (
     Callback,

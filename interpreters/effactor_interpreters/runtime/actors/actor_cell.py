@@ -27,8 +27,8 @@ from typing_extensions import override
 
 from effactor._arguments import Duration
 from effactor._quoting import quoted
+from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
-from effactor.programs._operation import check_stop_mode
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
 from effactor_interpreters.fibers.synchronous import answer_of
@@ -48,7 +48,7 @@ from effactor_interpreters.runtime.handling.slow_handlers import timed_program
 from effactor_interpreters.runtime.handling.task_fallback import process_in_task
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import start_grace_period
 from effactor_interpreters.runtime.lifecycle.join import join
-from effactor_interpreters.runtime.lifecycle.stop_requests import (
+from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     close,
     stop_cell,
     stop_idle,

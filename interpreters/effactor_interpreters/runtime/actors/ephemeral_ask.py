@@ -42,7 +42,7 @@ from effactor_interpreters.runtime.asking.ask import (
 )
 from effactor_interpreters.runtime.handling.driver import UNFINISHED, Raised
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell, stop_idle
+from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell, stop_idle
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import Question

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import difflib
 from dataclasses import dataclass
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Never, cast
 
 from effactor._arguments import Duration, waiting_time
 from effactor._quoting import quoted
+from effactor.actors._checks import check_stop_mode
 from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
 from effactor.actors._virtual import ROOT
 from effactor.errors import ActorNotFound, ActorStopped, HandlerFailed
-from effactor.programs._operation import check_stop_mode
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.runtime.asking.reply_consumers import ReplyStream
 from effactor_interpreters.runtime.state.dead_letters import NOBODY
@@ -136,6 +135,8 @@ def ref_for_outside(system: System, path: str) -> ActorRef[Any]:
 def nearest(system: System, path: str) -> tuple[str, ...]:
     """List paths of the oldest living actors that look like *path*, best first."""
     wanted = system.relative(path)
+    import difflib  # only for this error
+
     candidates = list(islice(system.cells, _COMPARED_PATHS))
     return tuple(difflib.get_close_matches(wanted, candidates, n=3, cutoff=0.5))
 

@@ -11,25 +11,23 @@ from typing import TYPE_CHECKING, Any, cast
 from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
+from effactor.actors._checks import check_spawn
 from effactor.actors._mailbox_order import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._ref import ActorRef, forget_methods
 from effactor.actors._spawn_options import DEFAULT, Props
 from effactor.errors import ActorStopped, NameTaken
-from effactor.programs._operation import check_spawn
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter
 from effactor_interpreters.runtime.actors.router import Router
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.join import join
-from effactor_interpreters.runtime.lifecycle.start_and_stop import new_instance
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, new_instance, stopped
 from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
-from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
-from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question
-from effactor_interpreters.runtime.state.mailbox import inbox_at_server
+from effactor_interpreters.runtime.state.mailbox import inbox_at_server, why_stopped
 from effactor_interpreters.runtime.state.replies import START_OF, new_reply, outcome
 from effactor_interpreters.runtime.state.system_messages import START, stop_of_interrupted_spawn
 from effactor_interpreters.runtime.turns.turn import STOPPED

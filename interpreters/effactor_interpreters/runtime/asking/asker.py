@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, final
 
 from effactor._arguments import Duration, waiting_time
-from effactor.programs._operation import check_options
+from effactor.actors._checks import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
 

@@ -29,9 +29,9 @@ from effactor_interpreters.runtime.asking.deadlocks import (
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
 from effactor_interpreters.runtime.state.replies import TAKING, Callback, Wait, outcome
 from effactor_interpreters.runtime.state.system import MAX_DEPTH
-from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 from effactor_interpreters.runtime.turns.turn import IDLE, QUEUED, STOPPED
 
 if TYPE_CHECKING:

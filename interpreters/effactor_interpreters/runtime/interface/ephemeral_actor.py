@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Protocol, final
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, on_its_thread
 from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
-from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
-from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
+from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
+from effactor_interpreters.runtime.state.mailbox import stopped_error
 from effactor_interpreters.runtime.state.replies import START_OF, Wait, outcome
 from effactor_interpreters.runtime.system.actor_system import system_of
 

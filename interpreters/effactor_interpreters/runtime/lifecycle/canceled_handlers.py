@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.runtime.lifecycle.stop_requests import close, stopped
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, stopped
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.replies import (
     ProgramWait,

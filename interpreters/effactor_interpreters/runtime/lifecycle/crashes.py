@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from effactor_interpreters.runtime.lifecycle import stop_requests
+from effactor_interpreters.runtime.lifecycle import start_and_stop
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
@@ -32,9 +32,9 @@ def crash(cell: Cell) -> list[Driver]:
         drivers.append(driver)
     if cell.own_router is not None:
         drivers += [driver for _routee, driver in cell.own_router.cut_off()]
-    stop_requests.end_back_off(cell)  # there is no driver to wake, but this removes the timer
-    stop_requests.close(cell, "crashed")
-    stop_requests.stopped(cell)
+    start_and_stop.end_back_off(cell)  # there is no driver to wake, but this removes the timer
+    start_and_stop.close(cell, "crashed")
+    start_and_stop.stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
     return drivers
 

@@ -1,6 +1,6 @@
 """Join: waiting until an actor has stopped, as `ref.join` and `free_join` do.
 
-A joiner is a reply object in `extras.joiners`, which `stop_requests.notify_of_end` settles. The
+A joiner is a reply object in `extras.joiners`, which `start_and_stop.notify_of_end` settles. The
 join of two streams is in `effactor/streams/_join.py`.
 """
 

@@ -19,7 +19,7 @@ from effactor._quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._stash_and_become import stash
 from effactor.events import Restarted
-from effactor_interpreters.runtime.lifecycle import stop_requests
+from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     middlewares_of,
     new_instance,
@@ -96,7 +96,7 @@ def _back_off(cell: Cell, delay: float) -> Steps[None]:
         return
     wait = replies.Wait(None, f"the end of its back-off, {delay:g} s")
     wait.timer = cell.system.world.call_later(
-        delay, partial(stop_requests.end_back_off, cell), "back-off"
+        delay, partial(start_and_stop.end_back_off, cell), "back-off"
     )
     extras.backoff = wait
     try:

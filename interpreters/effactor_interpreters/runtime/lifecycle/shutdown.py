@@ -46,8 +46,11 @@ from effactor.actors._supervision import When, check_shutdown_mode
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import leave_behind
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import ShutdownGate
-from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
-from effactor_interpreters.runtime.lifecycle.stop_requests import end_back_off, stop_idle
+from effactor_interpreters.runtime.lifecycle.start_and_stop import (
+    activation_of,
+    end_back_off,
+    stop_idle,
+)
 from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Callback, ProgramWait

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, final
 from effactor._arguments import to_seconds
 from effactor._quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
-from effactor_interpreters.runtime.lifecycle.stop_requests import request_stop
+from effactor_interpreters.runtime.lifecycle.start_and_stop import request_stop
 from effactor_interpreters.runtime.state.cell import is_busy
 from effactor_interpreters.runtime.state.runs import acting
 from effactor_interpreters.runtime.state.system_messages import StopRequest

@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
-from effactor_interpreters.runtime.outbox.courier import Courier
-from effactor_interpreters.runtime.outbox.receivers import Receivers
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
-from effactor_interpreters.storage import outbox
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from effactor_interpreters.runtime.outbox.receivers import RunStarter, StartEncoder
+    from effactor_interpreters.runtime.outbox.courier import Courier
+    from effactor_interpreters.runtime.outbox.receivers import Receivers, RunStarter, StartEncoder
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
@@ -36,12 +35,19 @@ class Couriers(Part):
 
     def __init__(self, system: System) -> None:
         self._system = system
-        self._receivers = Receivers(system)
         self._couriers: dict[Store, Courier] = {}
+
+    @cached_property
+    def _receivers(self) -> Receivers:
+        from effactor_interpreters.runtime.outbox.receivers import Receivers
+
+        return Receivers(self._system)
 
     def courier_of(self, store: Store) -> Courier:
         """Return the courier of a store. The first call starts it."""
         if store not in self._couriers:
+            from effactor_interpreters.runtime.outbox.courier import Courier
+
             self._couriers[store] = Courier(self._system, store, self._receivers)
         return self._couriers[store]
 
@@ -90,6 +96,8 @@ class Couriers(Part):
     async def gauge(self, name: str) -> list[Reading]:
         if name != _ENTRIES:
             return []
+        from effactor_interpreters.storage import outbox
+
         counts = Counter[str]()
         for store in list(self._couriers):
             counts.update(await store.database.read(outbox.count_entries))

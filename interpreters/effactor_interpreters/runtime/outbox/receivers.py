@@ -24,7 +24,7 @@ from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
+from effactor_interpreters.runtime.persistence.part import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.state.mailbox import stores_messages
 from effactor_interpreters.runtime.topics.part import topics_of

@@ -9,12 +9,13 @@ from typing_extensions import override
 
 from effactor._arguments import check_type
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.storage.store import Store
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.store import Store
 
 
 def stores_of(system: System) -> Stores:
@@ -71,13 +72,13 @@ class Stores(Part):
         if not self._world.reaches_servers:
             return self.simulated_server(postgres.name_of(where, url, argument))
         if url not in self._open:
-            self._open[url] = Store(postgres.PostgresDatabase(where, url, argument))
+            self._open[url] = _store_in(postgres.PostgresDatabase(where, url, argument))
         return self._open[url]
 
     def simulated_server(self, address: str) -> Store:
         """Open the database in memory that stands for a server in a simulation."""
         if address not in self._open:
-            self._open[address] = Store(self._world.database(address))
+            self._open[address] = _store_in(self._world.database(address))
         return self._open[address]
 
     def _file(self, where: str, path: str | os.PathLike[str], argument: str) -> Store:
@@ -86,7 +87,7 @@ class Stores(Part):
         check_type(where, argument, path, str | os.PathLike, "the path of a file")
         name = os.path.normpath(path)
         if name not in self._open:
-            self._open[name] = Store(self._world.database(name))
+            self._open[name] = _store_in(self._world.database(name))
         return self._open[name]
 
     @override
@@ -98,3 +99,9 @@ class Stores(Part):
     async def finish(self) -> None:
         for store in list(self._open.values()):
             await store.database.close()
+
+
+def _store_in(database: Database) -> Store:
+    from effactor_interpreters.storage.store import Store
+
+    return Store(database)

@@ -22,11 +22,6 @@ from typing_extensions import override
 from effactor.errors import Unhandled
 from effactor.events import Started
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
-from effactor_interpreters.runtime.state.closed_mailbox import (
-    ClosedMailbox,
-    stopped_error,
-    why_stopped,
-)
 from effactor_interpreters.runtime.state.dead_letters import (
     NOBODY,
     Refusal,
@@ -35,7 +30,12 @@ from effactor_interpreters.runtime.state.dead_letters import (
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE
-from effactor_interpreters.runtime.state.mailbox import MessageQueue
+from effactor_interpreters.runtime.state.mailbox import (
+    ClosedMailbox,
+    MessageQueue,
+    stopped_error,
+    why_stopped,
+)
 from effactor_interpreters.runtime.state.replies import (
     Wait,
     reject,

@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeAlias, fin
 from typing_extensions import override
 
 from effactor._arguments import to_seconds
+from effactor._fields import brief
 from effactor.actors._envelope import SendOptions
 from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
 from effactor.programs._scopes import current_scope
-from effactor.traces._record import brief
 
 if TYPE_CHECKING:
     from asyncio import Future

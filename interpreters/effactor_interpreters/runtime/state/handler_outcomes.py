@@ -9,11 +9,11 @@ import types
 from asyncio import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._fields import brief
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import is_declared
 from effactor.errors import Failed, HandlerFailed, Unhandled
 from effactor.programs._program import Program
-from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.fibers.outcomes import FATAL, Marker
 from effactor_interpreters.runtime.turns.turn import RUNNING

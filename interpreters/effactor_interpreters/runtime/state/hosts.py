@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from pickle import PickleBuffer
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from effactor._arguments import Duration, count, in_seconds
@@ -11,9 +10,10 @@ from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pickle import PickleBuffer
 
 
-Buffer: TypeAlias = bytes | bytearray | PickleBuffer
+Buffer: TypeAlias = "bytes | bytearray | PickleBuffer"
 """A large part of a value. It arrives as `bytes` if it is read-only, and else as a `bytearray`."""
 
 

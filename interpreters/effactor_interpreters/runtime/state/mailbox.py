@@ -1,4 +1,6 @@
-"""`MessageQueue`: the mailbox of an actor with settings. A full one rejects, drops or lets wait.
+"""Mailboxes: `MessageQueue` for an actor with settings, and `ClosedMailbox` for one that stops.
+
+A full mailbox rejects, drops or lets wait. Canceled and expired asks are removed from it.
 
 The order of users' messages, and what happens to one too many, is up to an `Inbox`: see
 `effactor/actors/_mailbox_order.py`. Users can write their own. The queue adds what must hold for
@@ -32,6 +34,7 @@ from __future__ import annotations
 from asyncio import isfuture
 from collections import deque
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from threading import Lock, RLock, get_ident
@@ -41,9 +44,7 @@ from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
 from effactor.actors._mailbox_order import FifoInbox, Full, Inbox
-from effactor.errors import MailboxFull, MessageDropped
-from effactor_interpreters.runtime.state.blocked_senders import BlockedSender, BlockedSenders
-from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
+from effactor.errors import ActorStopped, MailboxFull, MessageDropped
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
     emit_dropped,
@@ -59,10 +60,14 @@ from effactor_interpreters.runtime.state.envelope import (
     item_of,
     unpack_item,
 )
-from effactor_interpreters.runtime.state.mailbox_barriers import Barriers
 from effactor_interpreters.runtime.state.replies import settle, when_settled
-from effactor_interpreters.runtime.state.system_messages import PROBE, StopRequest, SystemMessage
-from effactor_interpreters.runtime.turns.turn import IDLE
+from effactor_interpreters.runtime.state.system_messages import (
+    PROBE,
+    StopRequest,
+    SystemMessage,
+    asked_to_stop,
+)
+from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -72,9 +77,9 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
     from effactor.actors._mailbox_order import PriorityInbox, Queued
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.closed_mailbox import ClosedMailbox
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.replies import Reply, Waiting
+    from effactor_interpreters.runtime.state.runs import Sender
 
 Q = TypeVar("Q", bound="Queued")
 
@@ -92,6 +97,125 @@ _CLOSE_ATTEMPTS: Final = 3
 
 _SWEEP_BUDGET: Final = 32
 """How many waiting messages are examined, on average, for each message that finds no room."""
+
+
+# -------------------------------------------- senders that wait for room
+
+_MIN_LENGTH_TO_PRUNE: Final = 64
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class BlockedSender:
+    """A message that has found no room, and what its sender waits for."""
+
+    envelope: MessageEnvelope
+    # Settled when the message is in the inbox. None for an ask, which waits for its reply anyway.
+    room: Reply | None
+
+    def has_left(self) -> bool:
+        """Tell whether the sender has stopped waiting, as after a timeout."""
+        awaited = self.envelope.reply if self.room is None else self.room
+        return awaited is None or awaited.done()
+
+
+@final
+class BlockedSenders(deque[BlockedSender]):
+    """Blocked senders, in order of arrival.
+
+    It is a deque itself, because each message tests whether it is empty, and that stays in C.
+    """
+
+    __slots__ = ("_length_to_prune",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._length_to_prune = _MIN_LENGTH_TO_PRUNE
+
+    def prune(self) -> list[BlockedSender]:
+        """Remove and return the senders that have left, so that they do not pile up.
+
+        It searches only when the length has doubled, so the cost for each sender is constant.
+        """
+        if len(self) < self._length_to_prune:
+            return []
+        senders = self.take_all()
+        departed: list[BlockedSender] = []
+        for sender in senders:
+            if sender.has_left():
+                departed.append(sender)
+            else:
+                self.append(sender)
+        self._length_to_prune = max(_MIN_LENGTH_TO_PRUNE, 2 * len(self))
+        return departed
+
+    def take_all(self) -> list[BlockedSender]:
+        """Remove and return all senders."""
+        senders = list(self)
+        self.clear()
+        return senders
+
+
+# -------------------------------------------- system messages that wait for earlier messages
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class Barrier:
+    """A mailbox item that is due when no earlier message waits any more."""
+
+    item: object
+    earlier: int  # how many earlier messages still wait
+    later: dict[int, object]  # the later ones by `id`, because a message need not be hashable
+
+
+@final
+class Barriers(list[Barrier]):
+    """The barriers of one mailbox, in order of arrival.
+
+    An inbox may hand out its messages in any order, so a position in it means nothing. Instead a
+    barrier counts the earlier messages, and remembers the later ones, which must not be counted.
+
+    It is a list itself, because each message tests whether it is empty, and that stays in C.
+    """
+
+    __slots__ = ()
+
+    def add(self, item: object, earlier: int) -> None:
+        """Let an item wait for this number of messages."""
+        self.append(Barrier(item, earlier, {}))
+
+    def message_arrived(self, message: object) -> None:
+        """Record a message that is later than all present barriers."""
+        for barrier in self:
+            barrier.later[id(message)] = message
+
+    def message_left(self, message: object) -> None:
+        """Record that a message waits no more, because it was taken, dropped or canceled."""
+        for barrier in self:
+            if id(message) in barrier.later:
+                del barrier.later[id(message)]
+            else:
+                barrier.earlier -= 1
+
+    def take_due(self) -> list[object]:
+        """Remove and return the items that are due. None overtakes an earlier one."""
+        due: list[object] = []
+        for barrier in self:
+            if barrier.earlier > 0:
+                break
+            due.append(barrier.item)
+        del self[: len(due)]
+        return due
+
+    def take_all(self) -> list[object]:
+        """Remove and return all items."""
+        items = [barrier.item for barrier in self]
+        self.clear()
+        return items
+
+
+# -------------------------------------------- the mailbox
 
 
 @final
@@ -731,3 +855,132 @@ def inbox_at_server(cell: Cell) -> Inbox | None:
 def stores_messages(cell: Cell) -> bool:
     """Tell whether messages to a cell wait at a server: it has such an inbox, or an address."""
     return inbox_at_server(cell) is not None or not cell.ref.path.startswith("/")
+
+
+# -------------------------------------------- canceled and expired asks
+
+_ITEMS_FOR_EACH_CANCELED: Final = 32
+"""A mailbox is searched when one in this number of its items may be a canceled ask. So the cost for
+each canceled ask does not grow with the mailbox."""
+
+
+def asker_left(cell: Cell) -> None:
+    """Count an ask whose sender has left. If there are enough of them, remove those that wait.
+
+    Such an ask is skipped when its turn comes. But while the actor is stuck, the asks would pile up
+    and keep their messages in memory. So the live world reports each sender that leaves.
+    """
+    cell = cell.front
+    configuration = cell.configuration
+    activation = None if configuration is None else configuration.activation
+    if activation is not None:
+        cell = activation.cell  # the ask may have been sent to an earlier incarnation
+    extras = cell.extras
+    extras.canceled_asks += 1
+    mailbox = cast("CellMailbox | None", cell.mailbox)
+    waiting = len(extras.stashed)
+    if mailbox is not None:
+        waiting += len(mailbox)
+    if activation is not None:
+        waiting += activation.pending_count
+    if extras.canceled_asks * _ITEMS_FOR_EACH_CANCELED < waiting:
+        return
+
+    extras.canceled_asks = 0
+    if activation is not None:
+        activation.forget_canceled_asks()
+    extras.stashed = [item for item in extras.stashed if not _is_canceled(item)]
+    if type(mailbox) is deque:
+        _remove_canceled(mailbox)
+    elif type(mailbox) is MessageQueue:
+        _remove_canceled(mailbox.items)
+        mailbox.forget_canceled_asks()
+
+
+def _remove_canceled(items: deque[object]) -> None:
+    remaining = [item for item in items if not _is_canceled(item)]
+    if len(remaining) < len(items):
+        items.clear()  # in place, because refs and a running batch hold the deque
+        items.extend(remaining)
+
+
+def _is_canceled(item: object) -> bool:
+    message, reply = unpack_item(item)
+    return reply is not None and not isinstance(message, SystemMessage) and reply.done()
+
+
+def start_expiry_timer(envelope: MessageEnvelope, reply: Reply) -> None:
+    """Let an ask that begins to wait fail at the end of its time to live, if it still waits.
+
+    A tell needs no timer, because nobody waits for it: it is skipped when its turn comes. See
+    `MessageEnvelope.reason_to_skip`.
+    """
+    time_to_live = envelope.time_to_live
+    if time_to_live is None or envelope.has_expiry_timer or reply.done():
+        return
+    cell = envelope.cell
+
+    def expire() -> None:
+        envelope.has_expiry_timer = False
+        # Otherwise its handler runs, or its reply is on the way.
+        still_waits = envelope.reply is not None and not envelope.is_handled
+        if still_waits and not reply.done():
+            refuse(cell, envelope.message, reply, Refusal(envelope.expired_error()), envelope)
+            cell.system.world.asker_left(cell)
+
+    envelope.has_expiry_timer = True
+    seconds_left = max(0.0, envelope.sent + time_to_live - cell.clock())
+    what = f"time to live of {type(envelope.message).__name__} to {cell.ref.path}"
+    timer = cell.system.world.call_later(seconds_left, expire, what)
+    when_settled(reply, timer.cancel)
+
+
+# -------------------------------------------- the mailbox of an actor that stops
+
+
+@final
+@dataclass(eq=False, repr=False, slots=True)
+class ClosedMailbox:
+    """The mailbox of an actor that stops: whatever arrives is refused."""
+
+    cell: Cell
+    _why: str | Sender  # the reason in words, or who has sent the stop request
+    at: float  # since when, on the world's clock
+
+    @property
+    def reason(self) -> str:
+        """Why it stops, in words. The text is made on first use, because most are never read."""
+        if not isinstance(self._why, str):
+            self._why = asked_to_stop(self._why.full_path)
+        return self._why
+
+    def append(self, item: object) -> None:
+        """Refuse *item*."""
+        cell = self.cell
+        cell.system.world.record_found_closed(cell)
+        cell.refuse(item)
+
+    appendleft = append
+
+    def __len__(self) -> int:
+        return 0
+
+
+def why_stopped(cell: Cell) -> str:
+    """Say when and why the actor stopped."""
+    system = cell.system
+    reason = cell.ended
+    if not reason:
+        # A graceful stop is still in the mailbox, or a shutdown has ended the actor's work.
+        by = f"the shutdown of /{system.name}" if system.closing else ""
+        reason = asked_to_stop(by)
+    mailbox = cell.mailbox
+    if cell.state != STOPPED or type(mailbox) is not ClosedMailbox:
+        return f"is stopping ({reason})"
+    ago = system.world.clock() - mailbox.at
+    return f"stopped {ago:.1f} s ago ({reason})"
+
+
+def stopped_error(cell: Cell, message: object) -> ActorStopped:
+    """Make the error of an ask that comes too late."""
+    return ActorStopped(cell.full_path, message, why_stopped(cell))

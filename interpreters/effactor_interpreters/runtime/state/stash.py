@@ -13,10 +13,13 @@ from effactor.actors._ref import binding_of
 from effactor.actors._stash_and_become import Stash, UnstashAll
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE, STASHED
-from effactor_interpreters.runtime.state.mailbox import MessageQueue, inbox_at_server
+from effactor_interpreters.runtime.state.mailbox import (
+    MessageQueue,
+    inbox_at_server,
+    start_expiry_timer,
+)
 from effactor_interpreters.runtime.state.runs import actor_of
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
-from effactor_interpreters.runtime.state.time_to_live import start_expiry_timer
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,7 +14,6 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.actors._message import Terminated
 from effactor_interpreters.runtime.state.cell_extras import instance_of
-from effactor_interpreters.runtime.state.closed_mailbox import asked_to_stop
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef, HowToStop
@@ -171,3 +170,8 @@ class DeathNotice(SystemMessage):
     @override
     def __repr__(self) -> str:
         return quoted(self.about)
+
+
+def asked_to_stop(by: str) -> str:
+    """Describe a stop request; *by* is the path of its sender, or "" for code outside of actors."""
+    return f"asked to stop by {by}" if by else "asked to stop"

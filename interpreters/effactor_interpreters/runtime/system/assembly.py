@@ -11,7 +11,7 @@ from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
 from effactor_interpreters.runtime.outbox.part import Couriers
 from effactor_interpreters.runtime.persistence.encoding import Encoding
-from effactor_interpreters.runtime.persistence.persistent_actors import PersistentActors
+from effactor_interpreters.runtime.persistence.part import PersistentActors
 from effactor_interpreters.runtime.persistence.stores import Stores
 from effactor_interpreters.runtime.state.system import System, Wiring
 from effactor_interpreters.runtime.system.context import CellContext
@@ -60,7 +60,10 @@ def attach_standard_parts(
     renames: Mapping[str, type[Any]] | None = None,
     codec: Codec | None = None,
 ) -> None:
-    """Attach the parts that every system has. The arguments are those of `ActorSystem`."""
+    """Attach the parts that every system has. The arguments are those of `ActorSystem`.
+
+    Most systems use no store and no topics. So each part imports its feature at the first use.
+    """
     parts = system.parts
     parts.attach(Encoding(codec, renames))
     parts.attach(Stores(system.world, store))

@@ -17,7 +17,7 @@ from effactor_interpreters.runtime.asking.reply_consumers import (
     ReplyStream,
     on_its_thread,
 )
-from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
+from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.system.run_free import run_as_actor
 
 if TYPE_CHECKING:

@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Any
 
 from effactor._arguments import Duration, in_seconds, time_left
 from effactor.actors._behavior_builder import check_become
+from effactor.actors._checks import a_ref, check_options, check_spawn
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
 from effactor.actors._timers import ScheduleOnce
 from effactor.errors import ActorStopped
-from effactor.programs._operation import a_ref, check_options, check_spawn
 from effactor.schedules._kinds import SHORTEST
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.spawning import spawn
 from effactor_interpreters.runtime.actors.watching import unwatch, watch
 from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
-from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.stash import unstash_all
 from effactor_interpreters.runtime.system.become import become
 from effactor_interpreters.runtime.system.orchestration import Orchestrating, check_makes_actor

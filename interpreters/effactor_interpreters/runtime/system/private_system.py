@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
+from effactor.actors._checks import check_spawn
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy
-from effactor.programs._operation import check_spawn
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
-from effactor_interpreters.runtime.lifecycle.stop_requests import stop_cell
+from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import StopRequest

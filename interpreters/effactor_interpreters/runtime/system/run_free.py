@@ -11,8 +11,8 @@ from effactor.programs._structure import a_program
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
-from effactor_interpreters.runtime.state.closed_mailbox import why_stopped
 from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.runs import ProgramRun, end_of
 from effactor_interpreters.runtime.turns.turn import STOPPED
 

@@ -10,14 +10,14 @@ from typing_extensions import override
 from effactor._arguments import check_type, count
 from effactor._quoting import quoted
 from effactor.topics._broker import Broker, check_not_redis
-from effactor.topics._topic import Subscription, Topic, subscription_of
+from effactor.topics._topic import MOST_WAITING, Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
-from effactor_interpreters.runtime.topics.message_loops import BufferSource, GroupSource, Messages
-from effactor_interpreters.runtime.topics.subscriptions import MOST_WAITING, Subscriptions
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.topics.message_loops import Messages
+    from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
 
 _LAG: Final = "effactor.group.lag"
 _TOPIC: Final = "messaging.destination.name"
@@ -60,6 +60,8 @@ class Topics(Part):
         """Return the subscriptions, and make them if there are none yet."""
         self._system.bind()  # which may call this method, through `bound`
         if self.subscriptions is None:
+            from effactor_interpreters.runtime.topics.subscriptions import Subscriptions
+
             self.subscriptions = Subscriptions(self._system, self._given_broker)
         return self.subscriptions
 
@@ -127,6 +129,12 @@ def open_messages(
 ) -> Messages:
     """Subscribe code outside of actors, as `ActorSystem.messages` describes."""
     system.bind()
+    from effactor_interpreters.runtime.topics.message_loops import (
+        BufferSource,
+        GroupSource,
+        Messages,
+    )
+
     subscription = subscription_of("messages", topic)
     subscriptions = topics_of(system)
     count("messages", "capacity", capacity)

@@ -11,8 +11,8 @@ from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.actors.spawning import revive
 from effactor_interpreters.runtime.lifecycle.crashes import EndObservers, crash
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
-from effactor_interpreters.runtime.state.closed_mailbox import stopped_error
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.mailbox import stopped_error
 from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.runtime.turns.turn import STOPPED
 from effactor_interpreters.simulation.events.events import (

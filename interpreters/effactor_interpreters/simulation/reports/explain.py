@@ -10,10 +10,11 @@ from shutil import get_terminal_size
 from textwrap import wrap
 from typing import TYPE_CHECKING, Final
 
+from effactor._fields import brief
 from effactor._quoting import one_line, text_of
 from effactor.errors import NonDeterminism, Violation
 from effactor.traces._formats import to_mermaid
-from effactor.traces._record import TraceRecord, brief, sentence
+from effactor.traces._record import TraceRecord, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL, plural
 from effactor_interpreters.simulation.events.events import (

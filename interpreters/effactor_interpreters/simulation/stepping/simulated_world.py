@@ -24,9 +24,10 @@ import threading
 from concurrent.futures import Executor, Future
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from effactor._fields import brief
 from effactor._quoting import quoted
 from effactor.faults._fault import Kind
-from effactor.traces._record import TraceRecord, brief
+from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.exception_notes import reported
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.fibers.synchronous import SECOND

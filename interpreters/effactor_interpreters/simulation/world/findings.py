@@ -18,11 +18,10 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
-from effactor._fields import names_of
+from effactor._fields import brief, names_of
 from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
 from effactor.errors import MessageChanged, Unhandled, is_one_of
-from effactor.traces._record import brief
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage

@@ -1,0 +1,80 @@
+"""Check the arguments of the calls on actors: refs, options, names and modes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import effactor.programs._structure as structure
+from effactor._arguments import check_choice, check_type
+from effactor._quoting import quoted
+
+
+def a_ref(where: str, ref: object, argument: str = "ref", *, wanted: str = "an ActorRef") -> None:
+    """Check that *ref* is an `ActorRef`."""
+    # It looks for an attribute, because the module of `ActorRef` imports this one.
+    if not hasattr(ref, "incarnation"):
+        hint = ""
+        if isinstance(ref, str):
+            hint = f"; write ActorRef.at({quoted('/' + ref.removeprefix('/'))})"
+        elif hasattr(ref, "on_receive"):  # an actor, or its class
+            hint = "; spawn the actor and use the ref that spawn returns"
+        elif structure.is_program(ref):
+            hint = "; it is a Program: get its result with yield from first"
+        raise TypeError(f"{where}: {argument} must be {wanted}, got {quoted(ref)}{hint}")
+
+
+def is_callable(target: object) -> bool:
+    """Do the same as `callable`, without narrowing the type of *target* for type checkers."""
+    return callable(target)
+
+
+def check_options(where: str, options: object) -> None:
+    """Check the options of a message, which are not None."""
+    # It looks for an attribute, for the same reason as `a_ref`.
+    if not hasattr(options, "correlation_id") or isinstance(options, type):
+        raise TypeError(f"{where}: options must be SendOptions(...), got {quoted(options)}")
+
+
+def check_stop_mode(where: str, mode: object) -> None:
+    """Check a stop mode."""
+    check_choice(where, "mode", mode, ("graceful", "current", "now"))
+
+
+def is_name(name: object) -> bool:
+    """Return whether an actor can have this name: a text without a slash or `#`, not empty."""
+    return isinstance(name, str) and name != "" and "/" not in name and "#" not in name
+
+
+def check_spawn(
+    where: str, actor: object, name: object, argument: str = "actor", named: str = "name"
+) -> None:
+    """Check the arguments of `spawn`."""
+    # A class is tested first, because the look-up of an attribute costs as much as a spawn.
+    if not isinstance(actor, type) and hasattr(type(actor), "on_receive"):
+        raise TypeError(
+            f"{where}: {argument} must be an actor class or factory, got the "
+            f"instance {quoted(actor)}; write {type(actor).__name__}, or lambda: "
+            f"{type(actor).__name__}(...)"
+        )
+    if not callable(actor):
+        if any(_is_agent_of_pydantic_ai(base) for base in type(actor).__mro__):
+            raise TypeError(
+                f"{where}: {argument} must be an actor class or factory, got an agent of "
+                "pydantic-ai; write partial(PydanticAgent, it), or set it as the attribute `agent` "
+                "of a subclass of effactor.agents.PydanticAgent"
+            )
+        check_type(where, argument, actor, Callable, "an actor class or factory")
+    if name is None or is_name(name):
+        return
+    hint = ""
+    if isinstance(actor, type) and named == "name":
+        hint = f"; for an argument of the actor write lambda: {actor.__name__}({quoted(name)})"
+    check_type(where, named, name, str, "a string", hint)
+    raise ValueError(
+        f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
+    )
+
+
+def _is_agent_of_pydantic_ai(cls: type) -> bool:
+    """Compare names, because the library is optional and slow to import."""
+    return cls.__module__.startswith("pydantic_ai.") and cls.__name__ == "AbstractAgent"
