@@ -93,21 +93,13 @@ async def mixed(seed: int) -> list[str]:
     return log[:]
 
 
-async def is_mixed_as(seed: int, expected: list[str]) -> None:
-    assert await mixed(seed) == expected
-
-
 @pytest.mark.search
 def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
-    for seed in (*seeds(60), 13_426_181):
+    for seed in (*seeds(60), 13_426_181, 10_143_442):  # these two set many timers for at once
         with asyncio.Runner(loop_factory=SleeplessLoop) as runner:
             expected = runner.run(mixed(seed))
-        run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=0)
+        run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)
         assert (run.error, run.value, run.recorded.widths) == (None, expected, []), seed
-        # With delays there can be a choice, as for the last seed: many timers that are due at once
-        # move the clock by a nanosecond, and a timer that is so near may overtake a ready task.
-        first = explore(partial(is_mixed_as, seed, expected), 1, order="asyncio", max_delay=1)
-        assert first.ok, seed
 
 
 async def first_in_first_out() -> None:

@@ -132,7 +132,9 @@ def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
 
 
 @pytest.mark.campaign
-def test_the_database_brings_a_failure_back_at_once() -> None:
+def test_the_database_brings_a_failure_back_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    # With the seed that the campaign gives it, Hypothesis would use no database.
+    monkeypatch.setattr("hypothesis.core.global_force_seed", None)
     kept = InMemoryExampleDatabase()
     runs: list[bool] = []
 
