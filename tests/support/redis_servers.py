@@ -102,10 +102,6 @@ class RedisServer:
         block_until(lambda: replica.info("role") == "master")
         block_until(lambda: self.info("master_failover_state") == "no-failover")
 
-    def promote(self) -> None:
-        """Become a primary, with what has been replicated so far."""
-        self.do("REPLICAOF", "NO", "ONE")
-
 
 @dataclass(eq=False)
 class _Link:
@@ -121,14 +117,12 @@ class Proxy:
     Attributes:
         target: The port for new connections. It can be changed, as the address of a name can.
         refuses: Whether new connections are closed at once.
-        swallows: Whether new connections are accepted, and stay silent.
         connections: How many have been accepted.
     """
 
     def __init__(self, target: int) -> None:
         self.target = target
         self.refuses = False
-        self.swallows = False
         self.connections = 0
         self._links: set[_Link] = set()
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -160,7 +154,7 @@ class Proxy:
                 readable, _, _ = select.select([self._listener], [], [], 0.02)
                 if readable:
                     near, _ = self._listener.accept()
-                    link = _Link(self.refuses, "all" if self.swallows else "nothing")
+                    link = _Link(self.refuses, "nothing")
                     self._links.add(link)
                     self.connections += 1
                     thread = threading.Thread(target=self._pass, args=(near, link), daemon=True)

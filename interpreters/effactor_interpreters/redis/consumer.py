@@ -40,6 +40,7 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.actors._envelope import MessageKind
     from effactor.topics._codecs import Codec
     from effactor_interpreters.redis.encoding import ReadMessage
     from effactor_interpreters.redis.server import Entry, Reader, StoredReply
@@ -235,7 +236,7 @@ class Consumer:
     def _deliver(self, entry: Entry, read: ReadMessage) -> _Attempt:
         cell = self._cell
         system = cell.system
-        kind = "ask" if entry.is_ask else "tell"
+        kind: MessageKind = "ask" if entry.is_ask else "tell"
         envelope = MessageEnvelope(cell, read.message, kind, None, read.options, None)
         if read.sent_at is not None:  # the time at the server counts against the time to live
             envelope.sent -= system.world.now().timestamp() - read.sent_at

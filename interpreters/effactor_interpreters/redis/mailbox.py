@@ -45,8 +45,10 @@ class RedisMailbox(Mailbox):
     timeout, that is after 30 seconds. A stored ask is handled even if its sender has left.
 
     Several actors with the same mailbox share its messages. With one actor, they keep their order.
-    The actor cannot stash messages, stream replies, or be virtual. In a simulation, the mailbox is
-    in memory. It needs `pip install 'effactor[redis]'`, and Redis 7 or later.
+    An actor that stops leaves the waiting messages in Redis, also in a graceful stop. It cannot
+    stash messages, stream replies, or be virtual. In a simulation, the mailbox is in memory.
+
+    It needs `pip install 'effactor[redis]'`, and Redis 7 or later.
 
     Args:
         redis: The URL of the server, a `redis.asyncio.Redis`, or its `ConnectionPool`. The mailbox

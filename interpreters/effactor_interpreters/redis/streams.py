@@ -110,7 +110,7 @@ class RedisStreams:
         """Append entries, which all have the same number of fields."""
         parts = [part for fields in entries for part in flattened(fields)]
         width = len(parts) // len(entries)
-        command = ("EVAL", _ADD_IF_ROOM, 2, key, _maxlen_key(key), width, *parts)
+        command: Command = ("EVAL", _ADD_IF_ROOM, 2, key, _maxlen_key(key), width, *parts)
         [added] = await self._sending.call(command)
         return Added(*added)
 
@@ -246,12 +246,14 @@ class StreamReader:
         if not self._must_recover:
             return None
         await self.join()
-        for claim in await self._own_claims():
-            entry = await self._claim(claim, 0, attempt=claim.deliveries)
-            if entry is not None:
-                return entry
+        claims = await self._own_claims()
+        entry = None
+        if claims:
+            # An older one is a dead letter that could not be stored, and waits for its lease.
+            latest = min(claims, key=lambda claim: claim.idle_milliseconds)
+            entry = await self._claim(latest, 0, attempt=latest.deliveries)
         self._must_recover = False
-        return None
+        return entry
 
     async def _take_over(self) -> Entry | None:
         """Claim the oldest entry whose lease has ended."""

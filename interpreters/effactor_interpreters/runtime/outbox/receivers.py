@@ -26,7 +26,6 @@ from effactor_interpreters.runtime.actors.finding import no_actor_error, receive
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_actors import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
-from effactor_interpreters.runtime.state.mailbox import stores_messages
 from effactor_interpreters.runtime.topics.part import topics_of
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.storage.outbox import NewEntry
@@ -274,7 +273,7 @@ class Receivers:
         cell = receiver(system, ref)
         if cell is None:
             raise no_actor_error(system, ref, message)
-        if stores_messages(cell):
+        if not path.startswith("/"):  # an address: its server keeps the message
             await cell.tell(message, options)
             return
         try:

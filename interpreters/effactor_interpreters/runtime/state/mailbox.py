@@ -726,8 +726,3 @@ def inbox_at_server(cell: Cell) -> Inbox | None:
     if inbox is not None and inbox.is_elsewhere:
         return inbox
     return None
-
-
-def stores_messages(cell: Cell) -> bool:
-    """Tell whether messages to a cell wait at a server: it has such an inbox, or an address."""
-    return inbox_at_server(cell) is not None or not cell.ref.path.startswith("/")
