@@ -1,13 +1,18 @@
 """The interpreters of effactor: they run actors and programs. Users import `effactor.interpreters`.
 
+Each package imports only from those before it:
+
 * `fibers`: the loop that runs a program
+* `storage`: SQLite and Postgres, and how values are stored
 * `brokers`: what carries the messages of topics: memory, Kafka
 * `runtime`: the actor runtime, which live and simulated runs share
-* `live`: time, timers, randomness and message delivery from asyncio and the machine
-* `simulation`: the same on virtual time, in orders that a seed determines; `explore` and `replay`
-* `dry_run`: records what a program would do, and performs nothing
 * `redis`: a mailbox and a registry store on Redis
-* `testing`: the plugin for pytest, and simulated worlds for Hypothesis
+* `hosts`: the objects of actors in other processes
+* The four interpreters, none of which imports another:
+  `live` takes time, randomness and delivery from asyncio and the machine;
+  `simulation` does the same on virtual time, in orders that a seed determines;
+  `dry_run` records what a program would do; `durable` resumes a program after a crash
+* `testing`: the plugin for pytest, the crash sweep, and simulated worlds for Hypothesis
 
 Does not belong here: what describes actors, programs and faults as values; agents, flows and the
 command line (they are in the package `effactor`).

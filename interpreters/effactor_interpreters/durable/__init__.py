@@ -2,7 +2,7 @@
 
 - `interpreter` is the public API. It uses an `engine`: `sql` or `temporal`.
 - `state_machine` is a run without I/O: `events` go in, and `steps` come out. It gives the
-  `requests` of the program their `positions` and `timers`, and `reaction_recorder` compares a
+  `requests` of the program their `positions` and `timers`, and `journal_comparison` compares a
   replay with the journal. `signal_values` makes signals fit their declared types.
 - `run_programs` builds child runs and limits from `run_steps`, which each engine performs itself.
   `permits` keeps the limits in a database.

@@ -7,9 +7,9 @@ system that spawned it, its *home*. Only its object is on a host.
   `host_link` follows one host from its start to its end, and `watchdog` kills one that hangs.
 * `host`: the host's end.
 * `messages`: messages, streamed replies and refs between the two ends. They travel as `calls`.
-* `pickling` turns the values of calls into `packets`, and `copied_errors` does so for exceptions.
+* `pickling` turns the values of calls into packets, and `copied_errors` does so for exceptions.
 * `persistent_sends`: brings what a persistent actor sends to its outbox at home.
 * `checkpoints`: gives a handler the keys that it would have at home, and refuses to store any.
-* `engine_interface`: what an engine implements. The engines are `ray` and `processes`, whose hosts
-  run `host_main` and talk through a `socket_pipe`.
+* The engines are `ray` and `processes`, whose hosts run `host_main` and talk through a
+  `socket_pipe`. What an engine implements is in runtime/state/hosts.py.
 """

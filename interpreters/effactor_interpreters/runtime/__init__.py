@@ -3,7 +3,7 @@
 Each folder imports only from those after it in this list, also for types:
 
 * `interface`: all that libraries may use, besides `ActorSystem`
-* `virtual`: the registry of virtual actors, and its store in SQLite
+* `virtual`: the registry of virtual actors
 * `system`: `ActorSystem`, `self.context`, what each operation of a program does, events, metrics
 * `outbox`: delivers what the handlers of persistent actors have sent
 * `topics`: who receives what is published
@@ -11,8 +11,8 @@ Each folder imports only from those after it in this list, also for types:
 * `asking`: asks, deadlocks, streamed replies, the sources of streams
 * `handling`: what runs handlers: drivers, middleware, threads
 * `lifecycle` and `persistence`: start, supervision, stop, join, shutdown; stores
-* `state`: `Cell` and `System` as data, envelopes, replies, mailboxes, `World`, `Part`
-* `turns`: the state machine of a cell, and asyncio's current task
+* `state`: `Cell` and `System` as data, envelopes, replies, mailboxes, `World`, `Hosts`, `Part`
+* `turns`: the state machine of a cell, asyncio's current task, and the run queue
 
 Only the modules of `state` name each other's types in both directions. A feature with state of its
 own is a `Part`.

@@ -3,7 +3,7 @@
 
 -- ---------------------------------------------------------------- durable runs
 
--- The processes that perform runs. durable/sql/ownership.py explains the protocol.
+-- The processes that perform runs. durable/sql/run_ownership.py explains the protocol.
 CREATE TABLE IF NOT EXISTS effactor_replicas (
     name text PRIMARY KEY,
     expires float8 NOT NULL  -- the end of its lease, by the clock of the database

@@ -6,7 +6,7 @@
   that it does not exist is not believed.
 - The client is replaced when it gets no answer: after a restart of a server, that of librdkafka
   2.16 no longer reaches the coordinators of the groups that it has known.
-- The client is never asked for the offsets of a group. `GroupOffsets` says why.
+- The client is never asked for the offsets of a group. `CommittedOffsets` says why.
 """
 
 from __future__ import annotations

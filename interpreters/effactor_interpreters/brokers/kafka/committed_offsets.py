@@ -1,4 +1,4 @@
-"""`GroupOffsets`: looks up what a consumer group has committed.
+"""`CommittedOffsets`: looks up what a consumer group has committed.
 
 It asks through a consumer that never joins the group. The admin client of librdkafka 2.16 ends the
 process with a segmentation fault if a server answers that it is not the group's coordinator
@@ -35,7 +35,7 @@ class _SpareConsumer(NamedTuple):
 
 
 @final
-class GroupOffsets:
+class CommittedOffsets:
     """The consumers that are kept for such questions, one for each group."""
 
     def __init__(self, cluster: Cluster) -> None:

@@ -80,7 +80,7 @@ class DeadLetterTopics:
 
     async def _resend(self, dead_letter: StoredDeadLetter, record: OutgoingRecord) -> None:
         cluster = self._cluster
-        if not await cluster.group_offsets.committed(dead_letter.group, dead_letter.topic):
+        if not await cluster.committed_offsets.committed(dead_letter.group, dead_letter.topic):
             raise no_group(dead_letter)
         known = await cluster.topics.ensure(record.topic)
         if known.is_compact:

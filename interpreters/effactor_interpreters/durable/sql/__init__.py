@@ -7,7 +7,7 @@ owner checks it.
 
 The modules with SQL have transactions, and do no I/O:
 
-- `ownership`: replicas join and leave, and claim and release runs.
+- `run_ownership`: replicas join and leave, and claim and release runs.
 - `journal`: the owner of a run reads and stores its events.
 - `inbox`: any process sends signals and cancellations.
 - `commands`: any process creates, restarts, abandons and prunes runs.
@@ -16,7 +16,8 @@ The modules with SQL have transactions, and do no I/O:
 
 The others run them:
 
-- `engine` is the `Engine`. It waits for runs with `results`, and holds one of the `leases`.
+- `engine` is the `Engine`. It waits for runs with `results`, and holds one of the
+  `replica_leases`.
 - For as long as it holds one, a `replica` claims runs, and gives each a `driver`.
 - `engine_steps` performs the steps of child runs and limits.
 - `probation` finds the run that kills its process, and `polling` waits between two polls.

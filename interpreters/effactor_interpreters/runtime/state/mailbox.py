@@ -850,12 +850,6 @@ def inbox_at_server(cell: Cell) -> Inbox | None:
     if inbox is not None and inbox.is_elsewhere:
         return inbox
     return None
-<<<<<<< HEAD
-
-
-def stores_messages(cell: Cell) -> bool:
-    """Tell whether messages to a cell wait at a server: it has such an inbox, or an address."""
-    return inbox_at_server(cell) is not None or not cell.ref.path.startswith("/")
 
 
 # -------------------------------------------- canceled and expired asks
@@ -985,5 +979,3 @@ def why_stopped(cell: Cell) -> str:
 def stopped_error(cell: Cell, message: object) -> ActorStopped:
     """Make the error of an ask that comes too late."""
     return ActorStopped(cell.full_path, message, why_stopped(cell))
-=======
->>>>>>> 65899a5ff43a0045f6aa0925735233b6e49f877b
