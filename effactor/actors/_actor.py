@@ -304,7 +304,10 @@ class Actor(Generic[M_contra]):
         Raises:
             RuntimeError: If the instance was started before, or no event loop is running.
         """
-        return _defaults.start_in_private_system(self, name, props("start", options))
+        how = props("start", options)
+        starting: Coroutine[Any, Any, ActorRef[M_contra]]
+        starting = _defaults.start_in_private_system(self, name, how)
+        return starting
 
     @overload
     def ask(

@@ -101,7 +101,7 @@ def free_ask(
     Raises:
         ValueError: If *timeout* is negative or NaN.
     """
-    is_ref = type(target) is ActorRef
+    is_ref = target.__class__ is ActorRef  # the usual target needs no further checks
     is_ephemeral = not is_ref and is_callable(target)
     if not (is_ref or is_ephemeral):
         a_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")

@@ -153,8 +153,8 @@ class PydanticAgent(AgentActor[In, Out]):
     def _capabilities(self) -> list[object]:
         from pydantic_ai.capabilities import ProcessEventStream
 
-        from effactor.agents._pydantic_keys import ToolCallKeys
         from effactor.agents._pydantic_names import check_durable_names
+        from effactor.agents._pydantic_tool_calls import ToolCallKeys
 
         has_subscriber = CURRENT.get() is not None
         streams = has_subscriber if self.streams is None else self.streams

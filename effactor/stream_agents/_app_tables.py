@@ -20,9 +20,9 @@ from effactor.stream_agents._replicas import TableReplica
 from effactor.stream_agents._restores import Restore
 from effactor.stream_agents._stores import TableDefinition, TableStore
 from effactor.stream_agents._tables import Table, WindowedTable
-from effactor.stream_agents._timed_stores import Expiring, Windowed
 from effactor.stream_agents._values import ValueCodec
-from effactor.streams._event_time import LONGEST
+from effactor.stream_agents._window_and_expiry_stores import Expiring, Windowed
+from effactor.streams._event_fields import LONGEST
 from effactor.streams._windows import Windows
 from effactor.topics._changelog import Changelog, ChangelogPage
 from effactor.topics._topic import topic

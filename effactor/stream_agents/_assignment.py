@@ -31,8 +31,8 @@ from effactor.stream_agents._restores import Restore
 from effactor.stream_agents._routes import CountedOffsets, Route, marks_of
 from effactor.stream_agents._stores import BEGINNING
 from effactor.stream_agents._ticks import TickMember
-from effactor.stream_agents._timed_stores import TimedStore
 from effactor.stream_agents._watermarks import keep_time
+from effactor.stream_agents._window_and_expiry_stores import TimedStore
 from effactor.topics._broker import Batch, Output
 from effactor.topics._changelog import Changelog, ChangelogPage
 

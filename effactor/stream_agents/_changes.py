@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._assignment import AssignedTables
     from effactor.stream_agents._batches import Position
-    from effactor.stream_agents._closed_windows import ClosedWindow
-    from effactor.stream_agents._timed_stores import EventTiming, TimedStore, Windowed
+    from effactor.stream_agents._window_and_expiry_stores import EventTiming, TimedStore, Windowed
+    from effactor.stream_agents._window_dead_letters import ClosedWindow
     from effactor.topics._codecs import Encoded
     from effactor.topics._topic import Key
 

@@ -45,7 +45,6 @@ from uuid import uuid4
 
 from effactor.stream_agents._batches import MemberPartition, Position, TakenBatch
 from effactor.stream_agents._changes import ChangelogWrite, Changes
-from effactor.stream_agents._closed_windows import ClosedWindow
 from effactor.stream_agents._decoding import SKIPPED, EventDecoder
 from effactor.stream_agents._handling import EventAttempt, agents_event
 from effactor.stream_agents._lists import EventList
@@ -54,6 +53,7 @@ from effactor.stream_agents._replies import OpenAsks
 from effactor.stream_agents._routes import Route, path_of
 from effactor.stream_agents._ticks import TICK, TickMember
 from effactor.stream_agents._waiting import WaitingBatches
+from effactor.stream_agents._window_dead_letters import ClosedWindow
 from effactor.topics._consumer_group import MAX_BATCH_SIZE
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.context_variables import enter_values

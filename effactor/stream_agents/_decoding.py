@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable
-from effactor.stream_agents._closed_windows import ClosedWindow
 from effactor.stream_agents._routes import Route, path_of
 from effactor.stream_agents._serdes import RegistryUnavailable
 from effactor.stream_agents._ticks import TICK
+from effactor.stream_agents._window_dead_letters import ClosedWindow
 from effactor.topics._broker import Resent
 from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.runtime.interface.losses import Loss

@@ -11,14 +11,14 @@ from effactor._quoting import quoted
 from effactor._typevars import V
 from effactor.stream_agents._consumer import EventConsumer
 from effactor.stream_agents._handling import send
-from effactor.streams._event_time import part_of
+from effactor.streams._event_fields import part_of
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import MessageMetadata
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from effactor.streams._event_time import Field
+    from effactor.streams._event_fields import Field
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.interface.services import Services
 

@@ -30,7 +30,7 @@ from effactor._quoting import error_text
 from effactor.errors import Undecodable
 from effactor.stream_agents._drafts import NO_VALUE
 from effactor.stream_agents._keys import MARK, entry_key, table_key
-from effactor.stream_agents._timed_stores import NEVER, EventTimeStore
+from effactor.stream_agents._window_and_expiry_stores import NEVER, EventTimeStore
 from effactor.streams._join import KeptItems
 from effactor.topics._metadata import MessageMetadata
 

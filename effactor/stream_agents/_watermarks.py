@@ -23,7 +23,7 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from effactor._quoting import quoted
-from effactor.stream_agents._timed_stores import Clock, EventTimeStore
+from effactor.stream_agents._window_and_expiry_stores import Clock, EventTimeStore
 
 if TYPE_CHECKING:
     from datetime import datetime

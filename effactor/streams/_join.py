@@ -35,7 +35,7 @@ from effactor.programs._do import Do, program
 from effactor.programs._operation import InternalOperation
 from effactor.programs._structure import slotted
 from effactor.programs._time_random_log import free_now, free_sleep
-from effactor.streams._event_time import moment
+from effactor.streams._event_fields import moment
 from effactor.streams._forks import Forks
 from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running
 

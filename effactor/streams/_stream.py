@@ -55,7 +55,7 @@ from effactor.streams._concurrent import (
     throttling,
 )
 from effactor.streams._endings import TimedRun, ensuring, refining, taking_while
-from effactor.streams._event_time import LONGEST, Field, part_of
+from effactor.streams._event_fields import LONGEST, Field, part_of
 from effactor.streams._join import IS_JOINED, How, JoinRules, JoinRun
 from effactor.streams._running import (
     IS_RECOVERING,

@@ -16,7 +16,7 @@ from typing import (
 )
 
 from effactor._arguments import Duration, in_seconds
-from effactor.streams._event_time import EPOCH, LONGEST, Field, part_of
+from effactor.streams._event_fields import EPOCH, LONGEST, Field, part_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -44,7 +44,7 @@ from effactor.topics._broker import Output
 from effactor.topics._changelog import Changelog
 from effactor_interpreters.brokers.kafka import catalog, connection, consumer_group
 from effactor_interpreters.brokers.kafka.clients import poll
-from effactor_interpreters.brokers.kafka.session import TOPIC_IN_CLIENT_ID, ConsumerSession
+from effactor_interpreters.brokers.kafka.poll_and_commit import TOPIC_IN_CLIENT_ID, ConsumerSession
 from effactor_interpreters.brokers.kafka.writer import RecordWriter
 
 if TYPE_CHECKING:

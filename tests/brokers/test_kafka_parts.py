@@ -14,7 +14,7 @@ from kafka_cluster import kafka
 
 from effactor.interpreters import KafkaBroker
 from effactor.topics import topic
-from effactor_interpreters.brokers.kafka import session
+from effactor_interpreters.brokers.kafka import poll_and_commit
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
 from effactor_interpreters.brokers.kafka.creation import Replication, plan_topic
 from effactor_interpreters.brokers.kafka.errors import ErrorTranslator, Right
@@ -114,7 +114,7 @@ def test_transactions_shrink_for_a_slow_link_and_not_for_the_latency_of_the_serv
     monkeypatch: pytest.MonkeyPatch, records: float, offsets: float, shrinks: bool
 ) -> None:
     clock = SimpleNamespace(now=0)
-    monkeypatch.setattr(session, "monotonic", lambda: clock.now)
+    monkeypatch.setattr(poll_and_commit, "monotonic", lambda: clock.now)
 
     def taking(seconds: float) -> Callable[..., None]:
         return lambda *_: setattr(clock, "now", clock.now + seconds)
@@ -123,8 +123,8 @@ def test_transactions_shrink_for_a_slow_link_and_not_for_the_latency_of_the_serv
     group.cluster.writer.write = taking(records)
     group.cluster.transactional_producers.send_offsets = taking(offsets)
     size = group.outputs.max_bytes
-    vars(session.ConsumerSession)["_transact"](
-        session.ConsumerSession(group), Mock(size=size), ["an offset"]
+    vars(poll_and_commit.ConsumerSession)["_transact"](
+        poll_and_commit.ConsumerSession(group), Mock(size=size), ["an offset"]
     )
     assert (group.outputs.max_bytes < size) == shrinks
 

@@ -44,7 +44,7 @@ from effactor.interpreters import (
 )
 from effactor.topics import free_publish, free_subscribe, topic
 from effactor_interpreters.runtime.outbox import channel_delivery, courier
-from effactor_interpreters.runtime.outbox.part import outbox_of
+from effactor_interpreters.runtime.outbox.couriers import outbox_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import outbox

@@ -12,7 +12,7 @@ from effactor.interpreters import MemoryBroker
 from effactor.streams import Stream, every, received, stream_of
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

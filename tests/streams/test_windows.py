@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.stream_agents import hopping, tumbling
-from effactor.streams._event_time import moment, part_of
+from effactor.streams._event_fields import moment, part_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

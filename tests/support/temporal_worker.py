@@ -35,7 +35,7 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.interpreters import Durable
-from effactor_interpreters.durable.part import OpenDurable
+from effactor_interpreters.durable.system_runs import OpenDurable
 from effactor_interpreters.durable.temporal import workflow
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@
   `permits` keeps the limits in a database.
 - `performer` performs one step in an actor system, `restarts` repairs a failed run, and `checking`
   replays the unfinished runs before a deployment.
-- `metrics` counts what this process does with runs, and `part` reads the gauges of all processes.
+- `metrics` counts what this process does with runs, and `system_runs` reads the gauges of all processes.
   `traces` links the spans of runs, signals and children.
 - `pages` shows runs in a browser and in a notebook.
 - On SQLite and Postgres, `sql.driver` connects machine and performer through `sql.journal`.

@@ -39,7 +39,7 @@ from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStu
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.durable.traces import continued_with_links
 from effactor_interpreters.fibers.context_variables import using
-from effactor_interpreters.runtime.actors.activation import activations_of
+from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

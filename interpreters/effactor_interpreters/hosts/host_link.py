@@ -25,7 +25,7 @@ from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.state.replies import settle
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef

@@ -29,11 +29,11 @@ from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy
 from effactor_interpreters.hosts.host_link import ToHost
 from effactor_interpreters.hosts.persistent_sends import SendsFromHost
+from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
-from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.system_messages import FailureNotice
-from effactor_interpreters.runtime.topics.part import Topics
+from effactor_interpreters.runtime.topics.system_topics import Topics
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -247,8 +247,7 @@ def run_test_case(item: Internals, sim: Simulation) -> None:
     vars(case)["subTest"] = _no_subtest
     TestCaseFunction.runtest(item)
     # unittest raises nothing, but tells the item. pytest must not report that for each schedule.
-    attributes: dict[str, Any] = vars(item)
-    errors: list[pytest.ExceptionInfo[BaseException]] = attributes.pop("_excinfo", None) or []
+    errors: list[pytest.ExceptionInfo[BaseException]] = item.__dict__.pop("_excinfo", None) or []
     if errors:
         raise errors[0].value
 

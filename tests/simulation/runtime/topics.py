@@ -27,7 +27,7 @@ from effactor.topics import (
 )
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator, Iterable, Sequence

@@ -13,8 +13,8 @@ from typing_extensions import override
 
 from effactor_interpreters.runtime.actors.router import Routee, Router
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.stop_policy import policy_of, stop_by_policy
 from effactor_interpreters.runtime.state.envelope import ACTS_FOR, Question
 from effactor_interpreters.runtime.state.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.state.system_messages import START

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from effactor.programs._scopes import KeyedWork, KeyScope
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.part import is_stable
+from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell

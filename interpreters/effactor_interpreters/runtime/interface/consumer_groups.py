@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.system.actor_system import system_of
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 from typing_extensions import TypeVar
 
 from effactor.actors._virtual import VirtualId
-from effactor_interpreters.runtime.actors.activation import Activation, activations_of
 from effactor_interpreters.runtime.actors.spawning import create
+from effactor_interpreters.runtime.actors.virtual_actors import Activation, activations_of
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 

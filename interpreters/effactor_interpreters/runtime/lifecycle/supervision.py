@@ -23,7 +23,7 @@ from effactor.errors import StoreFailed, is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.state.cell_extras import instance_of
-from effactor_interpreters.runtime.state.restarts import Restarts
+from effactor_interpreters.runtime.state.restart_limit import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
 from effactor_interpreters.runtime.state.system_messages import (
     FailureNotice,

@@ -27,7 +27,7 @@ from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED
 from effactor_interpreters.runtime.state.envelope import because_of, envelope_of
 from effactor_interpreters.runtime.state.held_sends import refuse_in_checkpoint
 from effactor_interpreters.runtime.state.runs import acting
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

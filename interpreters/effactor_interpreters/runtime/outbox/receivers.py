@@ -21,13 +21,13 @@ from effactor.actors._virtual import ROOT, VirtualId, is_actor_class, kind_of
 from effactor.errors import AskFailed, StoreFailed, Undecodable
 from effactor.programs._names import name_of
 from effactor.topics._topic import Topic
-from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
+from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
-from effactor_interpreters.runtime.persistence.part import is_stable
+from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 from effactor_interpreters.runtime.state.dead_letters import LATE
-from effactor_interpreters.runtime.topics.part import topics_of
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 from effactor_interpreters.storage.outbox import NewEntry
 
 if TYPE_CHECKING:

@@ -101,7 +101,8 @@ class Cell(FiberOwner, TurnTaker["System"]):
 
     def __init__(self, system: System, parent: Cell | None, variables: Context) -> None:
         """Begin without an actor: a subclass sets `ref`, and calls `adopt`."""
-        TurnTaker.__init__(self, variables)  # not `super()`, as in `ActorCell`
+        # Not `super()`, as in `ActorCell`.
+        TurnTaker.__init__(self, variables)  # pyright: ignore[reportUnknownMemberType]
         self.system: System = system
         self.parent: Cell | None = parent
         # None while no message waits, because even an empty deque is large.

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.replies import Reply, Wait
-    from effactor_interpreters.runtime.state.restarts import Restarts
+    from effactor_interpreters.runtime.state.restart_limit import Restarts
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
 
 

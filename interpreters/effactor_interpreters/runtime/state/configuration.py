@@ -106,7 +106,7 @@ class Routing(Protocol):
 
 
 class StopRule(Protocol):
-    """Stops an actor as its `stop_policy` says. See `lifecycle/stop_policy.py`."""
+    """Stops an actor as its `stop_policy` says. See `lifecycle/idle_and_self_stop.py`."""
 
     def begin(self, cell: Cell) -> None:
         """Learn that the actor may receive messages from now on."""

@@ -39,7 +39,7 @@ from effactor_interpreters.runtime.state.held_sends import HELD_SENDS
 from effactor_interpreters.runtime.state.loop_checks import another_loop, no_loop_here
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Parts
-from effactor_interpreters.runtime.state.restarts import Restarts
+from effactor_interpreters.runtime.state.restart_limit import Restarts
 from effactor_interpreters.runtime.state.system_names import NAMELESS
 from effactor_interpreters.runtime.state.timers import Timers
 from effactor_interpreters.runtime.turns.current_task import current_tasks, supported

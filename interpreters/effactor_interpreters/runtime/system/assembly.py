@@ -6,18 +6,18 @@ import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor import _defaults
-from effactor_interpreters.runtime.actors.activation import Activations
+from effactor_interpreters.runtime.actors.virtual_actors import Activations
 from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
-from effactor_interpreters.runtime.outbox.part import Couriers
+from effactor_interpreters.runtime.outbox.couriers import Couriers
 from effactor_interpreters.runtime.persistence.encoding import Encoding
-from effactor_interpreters.runtime.persistence.part import PersistentActors
+from effactor_interpreters.runtime.persistence.persistent_classes import PersistentActors
 from effactor_interpreters.runtime.persistence.stores import Stores
 from effactor_interpreters.runtime.state.system import System, Wiring
 from effactor_interpreters.runtime.system.context import CellContext
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
-from effactor_interpreters.runtime.topics.part import Topics
+from effactor_interpreters.runtime.topics.system_topics import Topics
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -19,8 +19,8 @@ from weakref import WeakKeyDictionary
 from effactor._quoting import quoted
 from effactor.errors import UnboundRef
 from effactor.programs._scopes import PROGRAM_BODY, current_scope
-from effactor_interpreters.runtime.actors.activation import activations_of
 from effactor_interpreters.runtime.actors.finding import binding_for
+from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.owning_systems import ENTERED_SYSTEM, OWNING_SYSTEMS
 from effactor_interpreters.runtime.state.parts import Part

@@ -31,7 +31,7 @@ from effactor_interpreters.runtime.asking.stream_sources import (
 from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.system.run_free import run_free
-from effactor_interpreters.runtime.topics.part import open_messages
+from effactor_interpreters.runtime.topics.system_topics import open_messages
 
 if TYPE_CHECKING:
     from asyncio import Future, Task

@@ -10,7 +10,7 @@ from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.event_stream import EventListener
-from effactor_interpreters.runtime.topics.part import Topics
+from effactor_interpreters.runtime.topics.system_topics import Topics
 
 if TYPE_CHECKING:
     from opentelemetry import metrics as otel_metrics

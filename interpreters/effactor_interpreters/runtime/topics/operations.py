@@ -11,7 +11,7 @@ from effactor_interpreters.runtime.handling.task_calls import await_in_task
 from effactor_interpreters.runtime.state import dead_letters
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.held_sends import held_sends
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -39,7 +39,7 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.system_names import SystemNames
-from effactor_interpreters.runtime.topics.part import topics_of
+from effactor_interpreters.runtime.topics.system_topics import topics_of
 from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
 )
@@ -171,22 +171,26 @@ class SimulatedWorld:
         self.injector: FaultInjector | None = None
 
         # The state of the run.
-        self.virtual_clock = VirtualClock(self.footprints)
-        self.counters = Counters()
-        self.participants = Participants()
-        self.record = RunRecord(self.virtual_clock, self.footprints)
+        self.virtual_clock: VirtualClock = VirtualClock(self.footprints)
+        self.counters: Counters = Counters()
+        self.participants: Participants = Participants()
+        self.record: RunRecord = RunRecord(self.virtual_clock, self.footprints)
         self._redis = MemoryServers(self.clock, self.record.used)
-        self.chance = Randomness(seed, self.footprints)
-        self.unheard = Unheard(self.participants, self.record, conditions.max_delay)
-        self.fault_history = FaultHistory()
+        self.chance: Randomness = Randomness(seed, self.footprints)
+        self.unheard: Unheard = Unheard(self.participants, self.record, conditions.max_delay)
+        self.fault_history: FaultHistory = FaultHistory()
 
         # Events that wait, and what makes them.
         exact = conditions.order == "asyncio"
-        self.timers = SimulatedTimers(exact=exact)
-        self.wake_ups = WakeUps(self.participants.paused, self.record.left_out, exact=exact)
-        self.under_way = EventsInFlight(conditions.delivery)
-        self.clocks = Clocks(self.virtual_clock, self.participants, self.timers, self.footprints)
-        self.scheduler = EventScheduler(
+        self.timers: SimulatedTimers = SimulatedTimers(exact=exact)
+        self.wake_ups: WakeUps = WakeUps(
+            self.participants.paused, self.record.left_out, exact=exact
+        )
+        self.under_way: EventsInFlight = EventsInFlight(conditions.delivery)
+        self.clocks: Clocks = Clocks(
+            self.virtual_clock, self.participants, self.timers, self.footprints
+        )
+        self.scheduler: EventScheduler = EventScheduler(
             self.virtual_clock,
             self.clocks,
             self.counters,
@@ -197,7 +201,7 @@ class SimulatedWorld:
             self.wake_ups,
             self.under_way,
         )
-        self.delivery = MessageDelivery(
+        self.delivery: MessageDelivery = MessageDelivery(
             self.clocks,
             self.counters,
             self.participants,
@@ -208,7 +212,7 @@ class SimulatedWorld:
         )
 
         # What the user's code runs on.
-        self.threads = SimulatedThreads(
+        self.threads: SimulatedThreads = SimulatedThreads(
             self.virtual_clock,
             self.counters,
             self.participants,
@@ -232,14 +236,16 @@ class SimulatedWorld:
             self,
         )
         has_reset = conditions.servers.reset is not None
-        self.connections = OpenConnections(
+        self.connections: OpenConnections = OpenConnections(
             self.participants, self.record, self.scheduler, has_reset=has_reset
         )
-        self.outside = OutsideCalls(self.participants, self.record, self.footprints)
+        self.outside: OutsideCalls = OutsideCalls(self.participants, self.record, self.footprints)
 
         # What chooses events, and lets them happen.
-        self.crashes = Crashes(self.counters, self.participants, self.record, self.under_way)
-        self.replicas = Replicas(
+        self.crashes: Crashes = Crashes(
+            self.counters, self.participants, self.record, self.under_way
+        )
+        self.replicas: Replicas = Replicas(
             self.virtual_clock,
             self.participants,
             self.record,
@@ -249,9 +255,13 @@ class SimulatedWorld:
             self._loop,
             self.crashes,
         )
-        self.rounds = RoundCounter(self.counters, self.timers, self.participants.paused)
-        self.quiescence = Quiescence(self.under_way, self.participants.systems, self._loop)
-        self.options = Options(
+        self.rounds: RoundCounter = RoundCounter(
+            self.counters, self.timers, self.participants.paused
+        )
+        self.quiescence: Quiescence = Quiescence(
+            self.under_way, self.participants.systems, self._loop
+        )
+        self.options: Options = Options(
             conditions,
             self.tape,
             self.virtual_clock,
@@ -264,7 +274,7 @@ class SimulatedWorld:
             self.replicas,
             self.scheduler.arrivals,
         )
-        self.stepper = Stepper(
+        self.stepper: Stepper = Stepper(
             conditions,
             self.virtual_clock,
             self.counters,

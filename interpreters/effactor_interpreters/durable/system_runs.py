@@ -13,7 +13,7 @@ from typing_extensions import override
 from effactor_interpreters.durable.metrics import run_metrics_of
 from effactor_interpreters.durable.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.runtime.outbox.part import outbox_of
+from effactor_interpreters.runtime.outbox.couriers import outbox_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
 from effactor_interpreters.runtime.state.system import System

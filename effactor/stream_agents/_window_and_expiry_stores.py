@@ -22,7 +22,6 @@ from typing_extensions import TypeVar, override
 
 from effactor._quoting import quoted
 from effactor.stream_agents._changes import FailedEntry
-from effactor.stream_agents._closed_windows import ClosedWindow
 from effactor.stream_agents._keys import MARK, key_text
 from effactor.stream_agents._stores import (
     CHANGED_AT,
@@ -32,7 +31,8 @@ from effactor.stream_agents._stores import (
     TableDefinition,
     TableStore,
 )
-from effactor.streams._event_time import moment
+from effactor.stream_agents._window_dead_letters import ClosedWindow
+from effactor.streams._event_fields import moment
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
