@@ -14,7 +14,9 @@ PAGE = (Path(__file__).parents[2] / "docs/concepts/architecture.md").read_text("
 def test_each_module_that_it_names_exists() -> None:
     paths = re.findall(r"`([\w/]+\.py)`", PAGE)
     assert paths
-    assert [path for path in paths if not (PACKAGE / path).is_file()] == []
+    root = PACKAGE.parents[1]
+    files = [root / path if path.startswith("effactor/") else PACKAGE / path for path in paths]
+    assert [file for file in files if not file.is_file()] == []
 
 
 def test_it_names_each_folder_of_the_runtime() -> None:

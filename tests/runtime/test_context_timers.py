@@ -270,7 +270,7 @@ def test_whoever_was_busy_for_long_gets_one_tick_for_all_that_were_due() -> None
         clock = await sim.system.spawn(Clock, "clock")
         timer = await clock.ask(every(10, Tick(1)))
         simulated: Any = system_of(sim.system).world
-        simulated.skip(35)
+        simulated.virtual_clock.skip(35)
         await asyncio.sleep(10)
         timer.cancel()
 

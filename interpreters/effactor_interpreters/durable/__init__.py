@@ -8,8 +8,8 @@
   `permits` keeps the limits in a database.
 - `performer` performs one step in an actor system, `restarts` repairs a failed run, and `checking`
   replays the unfinished runs before a deployment.
-- `metrics` counts what this process does with runs, and `system_runs` reads the gauges of all processes.
-  `traces` links the spans of runs, signals and children.
+- `metrics` counts what this process does with runs, and `system_runs` reads the gauges of all
+  processes. `traces` links the spans of runs, signals and children.
 - `pages` shows runs in a browser and in a notebook.
 - On SQLite and Postgres, `sql.driver` connects machine and performer through `sql.journal`.
 - On Temporal, `temporal.workflow` connects them. `step_codec` encodes steps for other workers, and

@@ -1,6 +1,7 @@
 """`RunMetrics`: what one process counts of its durable runs and their steps.
 
-The gauges that all processes share are in `system_runs`. Without `trace_messages`, nothing is recorded.
+The gauges that all processes share are in `system_runs`. Without `trace_messages`, nothing is
+recorded.
 
 Invariants:
 

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
-from effactor_interpreters.simulation.choices.servers import NO_SERVERS
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.choices.servers import RealServers
+from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers
 
 
 class RacingStatement(NamedTuple):
