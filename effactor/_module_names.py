@@ -67,10 +67,12 @@ def with_public_modules(text: str) -> str:
 
 @lru_cache(maxsize=1024)
 def _exporting_module(module: str, name: str) -> str:
+    if module in _EXPORTED_BY:
+        return _EXPORTED_BY[module]
     if module.startswith("effactor_interpreters"):
         public_package = "effactor.interpreters"
     else:
-        public_package = _EXPORTED_BY.get(module, module.partition("._")[0])
+        public_package = module.partition("._")[0]
     for candidate in ("effactor", public_package):
         exporter = import_module(candidate)
         if name not in getattr(exporter, "__all__", ()):

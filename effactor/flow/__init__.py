@@ -2,10 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-# First: the nodes are flows, and `_flow` imports them at its end.
-from effactor.flow._flow import Flow
-
-# isort: split
 from effactor._lazy import public_names
 from effactor.flow._checking import Problem, check
 from effactor.flow._constructors import (
@@ -20,6 +16,7 @@ from effactor.flow._constructors import (
     zip_all,
 )
 from effactor.flow._errors import BadFlow, FilterFailed, GuardFailed, LoopExhausted, NoBranch
+from effactor.flow._flow import Flow
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow._mermaid import to_mermaid
 from effactor.flow._serialization.json_yaml import from_json, from_yaml, to_json, to_yaml

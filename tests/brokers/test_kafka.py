@@ -759,6 +759,33 @@ async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> 
 
 
 @live
+async def test_the_command_line_drops_one_dead_letter_and_removes_a_group(at: Kafka) -> None:
+    async def run(*arguments: str) -> subprocess.CompletedProcess[str]:
+        where = "--broker", f"kafka://{at.address}"
+        command = sys.executable, "-m", "effactor", "topics", *arguments, *where
+        return await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
+
+    group = "billing-" + at.name
+    await at.create(at.name)
+    at.write(b"odd", b"odder", order("a"))
+    system = await at.system()
+    await anext(aiter(system.messages(Subscription(at.orders, group))))
+    await system.shutdown()
+    await at.system(tool := at.broker())
+
+    dropped = await run("dead-letters", "drop", f"{at.name}/0/0", "--json")
+    assert [row["message"] for row in json.loads(dropped.stdout)] == ["odd"]
+    assert [left.id for left in await tool.dead_letters(at.name)] == [f"{at.name}/0/1"]
+    assert len(await at.read(at.name)) == 3  # it was not sent again
+
+    removed = await run("remove-group", at.name, group)
+    assert removed.stdout == f"removed the group {group} of {at.name}\n"
+    again = await run("remove-group", at.name, group)
+    assert again.returncode == 2
+    assert "has no group" in again.stderr
+
+
+@live
 async def test_two_apps_share_a_broker_and_see_the_same_table(at: Kafka) -> None:
     broker = at.broker()
     worker, totals = counting(at, broker, [])

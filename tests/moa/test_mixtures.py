@@ -12,10 +12,9 @@ from worlds import in_one_world
 from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import AskTimeout, BranchesFailed, Timeout
-from effactor.flow import QuorumResult, agent, pure
-from effactor.flow._mixture_steps import Directed, LayerOutput
+from effactor.flow import QuorumResult, Registry, agent, from_dict, pure, to_dict
 from effactor.interpreters import simulate
-from effactor.moa import MoASystem, moa_layer, moa_tree
+from effactor.moa import Directed, LayerOutput, MoASystem, moa_layer, moa_tree
 
 
 class Says(AgentActor[Any, str]):
@@ -142,3 +141,11 @@ async def test_what_is_no_flow_is_refused_before_it_runs(system: ActorSystem) ->
         await agents.run_flow(Says, "tea")
     with pytest.raises(TypeError, match="run_flow_stream: flow must be a Flow"):
         agents.run_flow_stream(Says, "tea")
+
+
+def test_a_written_mixture_names_its_steps_by_the_public_module() -> None:
+    mixture = moa_tree([moa_layer([Says], Says)])
+    written = to_dict(mixture)
+    assert written["flow"][0] == {"pure": "effactor.moa:directed"}
+    assert written["flow"][-2:] == [{"map": "effactor.moa:output"}, {"map": "effactor.moa:result"}]
+    assert from_dict(written, Registry(Says=Says)) == mixture

@@ -20,6 +20,7 @@ from effactor import (
     MemoryMailbox,
     Message,
     Middleware,
+    SendOptions,
     free_ask,
     free_tell,
     handler,
@@ -539,6 +540,40 @@ async def test_beginning_to_listen_inside_of_a_batch_loses_and_reorders_nothing(
     await ref.ask(Note(10))
     await quiet()
     assert log == list(range(11))
+
+
+async def test_a_constructor_that_begins_to_listen_hears_of_its_own_actor(
+    system: ActorSystem,
+) -> None:
+    seen: list[Any] = []
+
+    class Monitor(Worker):
+        def __init__(self) -> None:
+            system.events.subscribe(seen.append)
+
+    monitor = await system.spawn(Monitor)
+    await monitor.ask(Job())
+    assert names(seen) == ["Started", "Sent", "Delivered", "Replied"]
+
+
+async def test_an_envelope_that_was_a_message_does_not_stop_later_ones_from_being_opened(
+    system: ActorSystem,
+) -> None:
+    class Log(Actor[Any]):
+        async def on_receive(self, message: Any) -> type[Any]:
+            await asyncio.sleep(0)  # so that the next ask waits in the mailbox
+            return type(message)
+
+    class Reporter(Actor[str]):
+        async def on_receive(self, message: str) -> type[Any]:
+            return await log.ask(self.context.message, options=options)
+
+    options = SendOptions(correlation_id="a")
+    log = await system.spawn(Log)
+    reporter = await system.spawn(Reporter)
+    assert await reporter.ask("report") is MessageEnvelope
+    asks = [log.ask(number, timeout=1, options=options) for number in range(3)]
+    assert await asyncio.gather(*asks) == [int, int, int]
 
 
 @pytest.mark.search

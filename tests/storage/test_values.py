@@ -33,12 +33,14 @@ from returns.result import Failure, Success
 
 from effactor import ActorRef, ActorSystem, errors
 from effactor._quoting import class_of
-from effactor.agents import TaskResult
+from effactor.agents import StreamEvent, StreamResult, Task, TaskEvent, TaskResult, TaskStatus
 from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import MemoryBroker
+from effactor.moa import Directed, LayerOutput
 from effactor.programs import Died, FailedWith, Interrupted, Succeeded
 from effactor.topics import topic
 from effactor_interpreters.storage.values import Values, shown
+from effactor_interpreters.storage.values.class_names import ClassNames
 
 T = TypeVar("T")
 VALUES = Values()
@@ -278,6 +280,26 @@ def test_a_class_that_does_not_fit_is_undecodable(stored: str, reason: str) -> N
 def test_renames_are_checked(renames: Any) -> None:
     with pytest.raises(TypeError, match=r'renames must be a mapping such as \{"shop.old.Order"'):
         Values(renames)
+
+
+@pytest.mark.parametrize(
+    ("cls", "name"),
+    [
+        (Task, "effactor.agents:Task"),
+        (TaskResult, "effactor.agents:TaskResult"),
+        (TaskStatus, "effactor.agents:TaskStatus"),
+        (TaskEvent, "effactor.agents:TaskEvent"),
+        (StreamEvent, "effactor.agents:StreamEvent"),
+        (StreamResult, "effactor.agents:StreamResult"),
+        (Directed, "effactor.moa:Directed"),
+        (LayerOutput, "effactor.moa:LayerOutput"),
+    ],
+)
+def test_a_class_of_a_lower_layer_is_stored_by_the_module_that_exports_it(
+    cls: type[Any], name: str
+) -> None:
+    assert ClassNames(None).stored_name(cls) == name
+    assert ClassNames(None).find(name) is cls
 
 
 SCRIPT = """

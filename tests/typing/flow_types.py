@@ -22,8 +22,7 @@ from effactor.flow import (
     race,
     zip_all,
 )
-from effactor.flow._mixture_steps import LayerOutput
-from effactor.moa import moa_layer, moa_tree
+from effactor.moa import LayerOutput, moa_layer, moa_tree
 
 
 class Count(AgentActor[str, int]):

@@ -102,22 +102,22 @@ def create(
     if name is not None and f"{prefix}/{name}" in system.cells:
         raise NameTaken(f"/{system.name}{prefix}/{name}")
 
-    is_simple = how is DEFAULT and pool is None and check is None and _is_simple_class(factory)
-    if is_simple and not (system.traced or system.observed):
-        # A shortcut past the checks and options below, which are a quarter of such a spawn.
-        variables = system.new_context()
-        actor = variables.run(factory)
-        name = name or _generated_name(system, parent, factory, factory)
-        return _added(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
-
-    if pool is not None or how is not DEFAULT or _has_options(factory):
-        wanted = how if pool is None else pool.front.settings.props
-        proxy_factory = dispatchers_of(system).placed(system, factory, wanted, check)
-        if proxy_factory is not None:
-            factory = proxy_factory
-            check = None  # the proxy calls it when the host has made the object
     variables = system.new_context()
-    actor = variables.run(new_instance, factory)
+    if how is DEFAULT and pool is None and check is None and _is_simple_class(factory):
+        # A shortcut past the checks and options below, which are a quarter of such a spawn.
+        actor = variables.run(factory)
+        # This is read after the constructor, which may subscribe to the system's events.
+        if not (system.traced or system.observed):
+            name = name or _generated_name(system, parent, factory, factory)
+            return _added(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
+    else:
+        if pool is not None or how is not DEFAULT or _has_options(factory):
+            wanted = how if pool is None else pool.front.settings.props
+            proxy_factory = dispatchers_of(system).placed(system, factory, wanted, check)
+            if proxy_factory is not None:
+                factory = proxy_factory
+                check = None  # the proxy calls it when the host has made the object
+        actor = variables.run(new_instance, factory)
     if check is not None:
         check(actor)
     kind = type(actor)

@@ -192,11 +192,13 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
         reply = None
         # The handler is looked up first, so that a bare tell pays for nothing else.
         handler = cell.behavior.every.get(type(item))
-        if handler is None:
+        if handler is None or type(item) is MessageEnvelope:
             item, reply = unpack_item(item)
             if reply is not None and reply.done() and not isinstance(item, SystemMessage):
                 continue  # its sender has stopped waiting before the handler began
-            handler = cell.behavior.every.get(type(item))
+            # An actor that was once sent an envelope as a message has a handler for that class.
+            is_envelope = type(item) is MessageEnvelope
+            handler = None if is_envelope else cell.behavior.every.get(type(item))
         message: Any = item  # what errors and supervision are told of
         try:
             if handler is not None:

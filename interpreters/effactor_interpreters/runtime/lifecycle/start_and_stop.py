@@ -219,7 +219,7 @@ def new_instance(factory: Callable[[], object]) -> Actor[Any]:
     return instance
 
 
-# ---------------------------------------------------------------- the parts of a stop that never wa
+# -------------------------------------------- the parts of a stop that never wait
 
 
 def forget_watch(notice: DeathNotice) -> None:

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 from effactor._arguments import to_seconds
 from effactor._quoting import one_line, quoted
 from effactor.errors import AskFailed, HandlerFailed, Undecodable
-from effactor.topics._broker import MALFORMED, Resent
+from effactor.topics._broker import Resent
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import PAUSE
 from effactor_interpreters.runtime.state.dead_letters import FAILED, UNDECODABLE
@@ -201,8 +201,7 @@ class Deliveries:
         self, batch: Batch, number: int, message: Encoded, error: Undecodable
     ) -> None:
         if self.rules.undecodable != "skip":
-            cause = "its entry at the server is malformed" if message is MALFORMED else str(error)
-            reason = f"{batch.id_of(number)}: {cause}"
+            reason = f"{batch.id_of(number)}: {error}"
             # The group, and not the message: the log sums up the dead letters of each target.
             target = self.rules.describe()
             self.dead_letter(batch, number, message, target, reason, UNDECODABLE)
