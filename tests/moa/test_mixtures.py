@@ -12,7 +12,7 @@ from worlds import in_one_world
 from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import AskTimeout, BranchesFailed, Timeout
-from effactor.flow import QuorumResult, Registry, agent, from_dict, pure, to_dict
+from effactor.flow import Flow, QuorumResult, Registry, agent, from_dict, pure, to_dict
 from effactor.interpreters import simulate
 from effactor.moa import Directed, LayerOutput, MoASystem, moa_layer, moa_tree
 
@@ -139,6 +139,8 @@ async def test_what_is_no_flow_is_refused_before_it_runs(system: ActorSystem) ->
     agents: Any = AgentSystem(system)
     with pytest.raises(TypeError, match=r"run_flow: flow must be a Flow, .* agent\(Says\)"):
         await agents.run_flow(Says, "tea")
+    with pytest.raises(TypeError, match="run_flow: flow must be a Flow"):
+        await agents.run_flow(Flow, "tea")  # the class has a `to_program`, too
     with pytest.raises(TypeError, match="run_flow_stream: flow must be a Flow"):
         agents.run_flow_stream(Says, "tea")
 

@@ -154,6 +154,21 @@ def test_an_actor_has_the_variables_of_the_start_and_not_of_its_spawner(
 
 
 @in_one_of_each
+def test_the_constructor_of_a_class_without_hooks_runs_in_its_actors_context(world: World) -> None:
+    class Simple(Runner):
+        def __init__(self) -> None:
+            ORDER.set(f"of {user()}")
+
+    async def body(system: ActorSystem) -> None:
+        USER.set("ada")
+        simple = await system.spawn(Simple)
+        assert ORDER.get(None) is None
+        assert await simple.ask(ORDER.get) == "of nobody"
+
+    run(world, body)
+
+
+@in_one_of_each
 def test_a_system_without_a_block_has_the_variables_of_its_creation(world: World) -> None:
     async def body(_: ActorSystem) -> None:
         USER.set("creation")

@@ -260,6 +260,16 @@ async def test_a_temporary_actor_that_would_never_stop_is_refused_and_leaves_not
     assert not system.dead_letters
 
 
+async def test_a_temporary_actor_without_hooks_is_refused_too(system: ActorSystem) -> None:
+    class Simple(Actor[Any]):
+        def on_receive(self, message: Any) -> None:
+            pass
+
+    asker = await system.spawn(Asker)
+    with pytest.raises(TypeError, match="would never stop"):
+        await asker.ask(("tell", Simple, Add(1)))
+
+
 # ---------------------------------------------------------------- started instances
 
 

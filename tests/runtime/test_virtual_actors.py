@@ -671,6 +671,7 @@ async def test_what_waits_at_the_boundary_when_the_system_shuts_down_is_refused(
         await asked
     await stopping
     assert [dead_letter.message for dead_letter in system.dead_letters] == [3]
+    assert "failed to start" not in system.dead_letters[0].reason  # no new one was tried
 
 
 class Overlapping(Actor[Any], reentrant=True):

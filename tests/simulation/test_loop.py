@@ -8,6 +8,7 @@ import os
 import re
 import signal
 import sys
+import time
 from asyncio import Task
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -246,3 +247,14 @@ def test_a_wait_for_a_rest_of_time_that_is_lost_in_rounding_ends() -> None:
 
     verdict = explore(scenario, schedules=3)
     assert verdict.ok, verdict
+
+
+def test_a_timer_that_fires_late_does_not_turn_the_clock_back() -> None:
+    async def scenario() -> float:
+        sleeping = asyncio.create_task(asyncio.sleep(1))
+        await asyncio.sleep(0)
+        time.sleep(5)  # noqa: ASYNC251 - it holds the loop beyond the timer
+        await sleeping
+        return asyncio.get_running_loop().time()
+
+    assert simulate(scenario, order="asyncio").value == 5

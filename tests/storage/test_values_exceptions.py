@@ -21,6 +21,7 @@ from pydantic_core import PydanticCustomError, PydanticSerializationError
 from typing_extensions import override
 
 from effactor import errors
+from effactor._exception_parts import put_together, take_apart
 from effactor._quoting import error_text
 from effactor.errors import NotStored
 from effactor.programs import Died, FailedWith
@@ -269,3 +270,8 @@ def test_a_digest_covers_the_attributes_of_an_exception() -> None:
     assert VALUES.digest(Odd(code=1, source=1)) != VALUES.digest(Odd(code=1, source=2))
     error = Odd(code=1, source=threading.Lock())
     assert VALUES.strict_digest(error) == VALUES.strict_digest(round_trip(error))
+
+
+def test_an_exception_that_was_put_together_with_a_text_has_the_same_parts_again() -> None:
+    parts = take_apart(Odd(code=7))
+    assert take_apart(put_together(parts, text="declined")).cls is Odd
