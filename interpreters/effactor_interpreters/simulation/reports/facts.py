@@ -1,16 +1,13 @@
 """`FailureFacts`: what is known about a failure, from which all reports are written."""
 
-from __future__ import annotations
+# Annotations are not postponed here: `Failure` inherits fields in a module without their types.
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
-from effactor_interpreters.simulation.choices.servers import NO_SERVERS
-
-if TYPE_CHECKING:
-    from effactor_interpreters.simulation.choices.servers import RealServers
+from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers
 
 
 class RacingStatement(NamedTuple):
