@@ -1,6 +1,6 @@
 """`FailureFacts`: what is known about a failure, from which all reports are written."""
 
-from __future__ import annotations
+# Annotations are not postponed here: `Failure` inherits fields in a module without their types.
 
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
