@@ -71,6 +71,8 @@ def drop(*, every: bool, **options: Any) -> None:
 
 
 def _process(action: _Action, key: str, ids: tuple[str, ...], redis: str, *, as_json: bool) -> None:
+    if "/" in key:  # it is not quoted, because it may be a URL with a password
+        raise WrongInput("KEY must not contain '/': write the key alone, and --redis URL")
     try:
         connection = Connection(settings_of("--redis", redis))
         entries = asyncio.run(_apply(action, connection, key, ids))

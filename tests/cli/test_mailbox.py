@@ -68,3 +68,10 @@ def test_a_server_that_is_not_there_is_named_without_its_password(shell: Shell) 
     assert result.status == 2
     assert "127.0.0.1:1" in result.err
     assert "secret" not in result.err
+
+
+def test_an_address_is_refused_as_a_key(shell: Shell) -> None:
+    result = shell.effactor("mailbox", "dead-letters", "list", "redis://:secret@host/jobs")
+    assert result.status == 2
+    assert "--redis" in result.err
+    assert "secret" not in result.err

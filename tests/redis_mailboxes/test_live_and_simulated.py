@@ -16,6 +16,7 @@ from waiting import eventually, until
 from effactor import (
     Actor,
     ActorRef,
+    ActorStopped,
     ActorSystem,
     AskLost,
     Do,
@@ -239,6 +240,33 @@ def test_a_shutdown_finishes_the_current_message_and_leaves_the_others(run: Run)
     run(scenario)
 
 
+def test_a_shutdown_ends_after_a_handler_has_told_an_address(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        class Late(Actor[str]):
+            @handler
+            async def send(self, name: str) -> None:
+                await until(lambda: "closing" in repr(site.web))
+                await ActorRef[Job].at(site.ref.path).tell(Job(name))
+
+        late = await site.web.spawn(Late)
+        late.tell_nowait("late")
+        await asyncio.wait_for(site.web.shutdown(timeout=6), 5)
+        worker = Worker()
+        await site.start(worker)
+        await eventually(lambda: worker.names, ["late"])
+
+    run(scenario)
+
+
+def test_a_tell_that_a_shutdown_refuses_raises(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        await site.web.shutdown()
+        with pytest.raises(ActorStopped):
+            await site.ref.tell(Job("a"))
+
+    run(scenario)
+
+
 def test_a_told_message_is_a_dead_letter_after_its_attempts(run: Run) -> None:
     async def scenario(site: Site) -> None:
         worker = Worker()
@@ -251,6 +279,29 @@ def test_a_told_message_is_a_dead_letter_after_its_attempts(run: Run) -> None:
         [dead_letter] = site.shop.dead_letters
         assert dead_letter.message == Job("raise")
         assert "KeyError" in dead_letter.reason
+
+    run(scenario)
+
+
+def test_after_a_failed_restart_the_next_message_starts_the_actor(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        names: list[str] = []
+        starts: list[None] = []
+
+        def make() -> Worker:
+            starts.append(None)
+            if len(starts) in {2, 3}:
+                raise OSError("the database is down")
+            return Worker(names)
+
+        await site.shop.spawn(make, mailbox=site.mailbox())
+        with pytest.raises(KeyError):
+            await site.ref.ask(Job("raise"))
+        await until(lambda: len(starts) == 2)
+        with pytest.raises(OSError, match="database"):
+            await site.ref.ask(Job("refused"))
+        assert await site.ref.ask(Job("asked")) == "ASKED"
+        assert names == ["raise", "asked"]
 
     run(scenario)
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -18,12 +19,12 @@ import pytest
 import redis.asyncio
 from mailbox_worker import LEASE, Job, Worker, new_key
 from redis_servers import Proxy, RedisServer, free_port
-from waiting import eventually, until
+from waiting import block_until, eventually, until
 
 from effactor import Actor, ActorRef, ActorSystem, handler
 from effactor.errors import ServerFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
-from effactor_interpreters.redis import clients
+from effactor_interpreters.redis import clients, connection
 
 if TYPE_CHECKING:
     from subprocess import Popen
@@ -77,6 +78,10 @@ def claims(server: RedisServer, key: str) -> int:
     return count_of(server, "redis.call('XPENDING', KEYS[1], 'actors')[1]", key)
 
 
+def calls(server: RedisServer, command: str) -> int:
+    return int(server.info(f"cmdstat_{command}").removeprefix("calls=").partition(",")[0] or 0)
+
+
 # ------------------------------------------------------------ processes
 
 
@@ -123,6 +128,39 @@ async def test_a_paused_process_loses_its_message_and_works_again_afterwards(
     assert length(redis_server, mailbox.key) == 0
 
 
+async def test_an_actor_gives_up_a_message_that_another_has_taken_over(
+    redis_server: RedisServer,
+) -> None:
+    key = new_key()
+    first_claim = "redis.call('XPENDING', KEYS[1], 'actors')[2]"
+    take_over = f"#redis.call('XCLAIM', KEYS[1], 'actors', 'other', 0, {first_claim})"
+    claims_of_other = "#redis.call('XPENDING', KEYS[1], 'actors', '-', '+', 9, 'other')"
+    names: list[str] = []
+    async with ActorSystem() as system:
+        ref = await system.spawn(lambda: Worker(names), mailbox=RedisMailbox(redis_server.url, key))
+        await ref.tell(Job("raise"))
+        await until(lambda: names)
+        assert count_of(redis_server, take_over, key) == 1  # as during a pause of this process
+        assert await ref.ask(Job("next"), timeout=5) == "NEXT"
+    assert count_of(redis_server, claims_of_other, key) == 1
+
+
+async def test_a_blocked_event_loop_is_no_outage_that_repeats_a_tell(
+    redis_server: RedisServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(connection, "_REPLY_TIMEOUT", 1.0)
+    mailbox = RedisMailbox(redis_server.url, new_key())
+    async with ActorSystem() as system:
+        ref = mailbox.ref(system)
+        await ref.tell(Job("a"))
+        told = asyncio.create_task(ref.tell(Job("b")))
+        await until(lambda: length(redis_server, mailbox.key) == 2, interval=0)
+        end = time.monotonic() + 1.1
+        block_until(lambda: time.monotonic() > end)
+        await told
+    assert length(redis_server, mailbox.key) == 2
+
+
 async def test_a_blocking_handler_is_not_repeated_within_its_lease(
     redis_server: RedisServer,
 ) -> None:
@@ -142,10 +180,6 @@ async def test_a_blocking_handler_is_not_repeated_within_its_lease(
             ref = await system.spawn(Blocking, mailbox=mailbox)
             return await ref.ask(Job("blocks"))
 
-    def searches() -> int:
-        calls = redis_server.info("cmdstat_xpending").removeprefix("calls=").partition(",")[0]
-        return int(calls)
-
     other = Worker()
     async with ActorSystem() as system:
         idle = await system.spawn(lambda: other, mailbox=mailbox)
@@ -155,8 +189,8 @@ async def test_a_blocking_handler_is_not_repeated_within_its_lease(
         try:
             await until(is_blocking.is_set)
             other.may_finish.set()
-            before = searches()
-            await until(lambda: searches() >= before + 2)  # for claims to take over
+            searches = calls(redis_server, "xpending")  # for claims to take over
+            await until(lambda: calls(redis_server, "xpending") >= searches + 2)
         finally:
             may_finish.set()
         assert await blocking == "blocks"
@@ -284,6 +318,44 @@ async def test_a_short_outage_loses_no_message_and_no_reply(
         await eventually(lambda: worker.names, ["wait", "read unseen", "told meanwhile"])
 
 
+async def test_the_first_tell_after_a_spawn_outlasts_an_outage(
+    redis_server: RedisServer, start_proxy: StartProxy
+) -> None:
+    proxy = start_proxy(redis_server.port)
+    async with ActorSystem() as system:
+        mailbox = RedisMailbox(proxy.url, new_key())
+        await system.spawn(Worker, mailbox=mailbox)
+        proxy.refuses = True
+        connections = proxy.connections
+        told = asyncio.create_task(mailbox.ref(system).tell(Job("a")))
+        await until(lambda: proxy.connections > connections + 3)
+        proxy.refuses = False
+        await told
+
+
+@pytest.mark.parametrize("is_flushed", [False, True])
+async def test_an_outage_does_not_end_the_wait_for_the_claim_of_a_crashed_actor(
+    start_redis: StartRedis, *, is_flushed: bool
+) -> None:
+    server = start_redis()
+    mailbox = RedisMailbox(server.url, "jobs", lease=LEASE)
+    worker = Worker()
+    async with ActorSystem() as system:
+        ref = mailbox.ref(system)
+        await ref.tell(Job("first"))
+        server.do("XGROUP", "CREATE", "jobs", "actors", 0)
+        read = "#redis.call('XREADGROUP', 'GROUP', 'actors', 'crashed', 'STREAMS', KEYS[1], '>')"
+        count_of(server, read, "jobs")
+        await system.spawn(lambda: worker, mailbox=mailbox)
+        await until(lambda: calls(server, "xpending") > 2)
+        if is_flushed:
+            server.do("FLUSHALL")
+        server.do("CLIENT", "KILL", "TYPE", "normal")
+        await ref.ask(Job("next"), timeout=5)
+    assert worker.names[-1] == "next"
+    assert is_flushed or worker.names[0] == "first"
+
+
 async def test_a_tell_fails_in_a_long_outage(
     start_redis: StartRedis, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -353,6 +425,19 @@ async def test_a_password_is_given_once_and_the_permissions_of_the_guide_suffice
         assert mailbox.ref(web) == address
         assert await web.ask(address, Job("a")) == "A"
     assert not caplog.text
+
+
+async def test_each_mailbox_is_used_with_its_own_password(start_redis: StartRedis) -> None:
+    server = start_redis()
+    async with ActorSystem() as system:
+        for user in "ab":
+            url = server.url.replace("//", f"//{user}:secret@")
+            server.do("ACL", "SETUSER", user, "on", ">secret", f"~{user}*", "~effactor:*", "+@all")
+            with pytest.raises(PermissionError):
+                await system.spawn(Worker, mailbox=RedisMailbox(url.replace("secret", "x"), user))
+            mailbox = RedisMailbox(url, user)
+            await system.spawn(Worker, mailbox=mailbox)
+            assert await ActorRef[Job].at(mailbox.address).ask(Job("a")) == "A"
 
 
 async def test_a_refused_command_is_a_clear_error(start_redis: StartRedis) -> None:

@@ -18,6 +18,7 @@ from effactor_interpreters.redis.connection import server_name
 from effactor_interpreters.redis.encoding import read_error, read_value, write_message
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.ask import expire
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.envelope import reply_or_delivery
 from effactor_interpreters.runtime.state.parts import Part
@@ -26,8 +27,10 @@ from effactor_interpreters.runtime.state.replies import handler_failed, reject, 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
+    from effactor.actors._envelope import SendOptions
     from effactor.actors._ref import ActorRef
     from effactor.topics._codecs import Codec
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.redis.connection import Settings
     from effactor_interpreters.redis.server import Fields, Server, StoredReply
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -90,10 +93,12 @@ class Client:
 
     Attributes:
         server: Consumers make their readers with it.
+        has_reached_server: Until a message is stored or an actor has started, the URL may be wrong.
     """
 
     def __init__(self, system: System, name: str, server: Server) -> None:
         self.server: Final = server
+        self.has_reached_server = False
         self._system = system
         self._name = name
         self._unsent: dict[str, deque[_Unsent]] = {}  # by key; a task stores each queue
@@ -169,12 +174,13 @@ class Client:
         try:
             added = await self.server.add(key, batch)
         except Exception as error:
-            is_outage = isinstance(error, ConnectionError) and self.server.has_connected
+            is_outage = isinstance(error, ConnectionError) and self.has_reached_server
             if is_outage and not is_last_attempt:
                 return False
             while unsent:
                 _fail(unsent.popleft().outcome, error)
             return True
+        self.has_reached_server = True
         for _ in range(added.number):
             stored = unsent.popleft()
             if not stored.fields[b"reply_to"]:
@@ -209,7 +215,7 @@ class Client:
             try:
                 replies = await self.server.take_replies()
             except (OSError, ServerFull) as error:
-                if not is_failing and self.server.has_connected:
+                if not is_failing and self.has_reached_server:
                     _log.warning("replies cannot be read, and are tried again: %s", error)
                 is_failing = True
                 await asyncio.sleep(RETRY_PAUSE)
@@ -261,6 +267,26 @@ def _fail(outcome: Reply, error: Exception) -> None:
 
 
 @final
+class _AddressCell(RemoteCell):
+    """The proxy of a mailbox."""
+
+    __slots__ = ()
+
+    @override
+    def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
+        # A shutdown makes other tells dead letters. This sender would think that Redis has it.
+        check_outside(self.system, f"sends no message to {self.full_path}")
+        return super().send(message, options, fiber)
+
+
+class _Account(NamedTuple):
+    """The name of a server, and the hash of credentials; None if only an address is known."""
+
+    server: str
+    credentials_hash: int | None
+
+
+@final
 class RedisClients(Part):
     """The clients of one system, and the tasks that read its mailboxes.
 
@@ -272,20 +298,23 @@ class RedisClients(Part):
         self.consumers: dict[asyncio.Task[None], Callable[[], None]] = {}
         self._system = system
         self._connect = connect
-        # Both are by the name of the server. A plain client knows only the URL in an address.
-        self._plain: dict[str, Client] = {}
-        self._configured: dict[str, Client] = {}
+        self._clients: dict[_Account, Client] = {}
+        self._latest: dict[str, Client] = {}  # by the name of the server; addresses use it
         self._proxies: dict[str, RemoteCell] = {}  # by address
 
     def client(self, url: str, settings: Settings | None = None) -> Client:
-        """Return the client of a server. The first *settings* for a server count from then on."""
+        """Return the client of a server. Without *settings*, the latest for the server count."""
         server = server_name(url)
-        clients = self._plain if settings is None else self._configured
-        client = self._configured.get(server) or clients.get(server)
+        if settings is None and server in self._latest:
+            return self._latest[server]
+        account = _Account(server, None if settings is None else settings.credentials_hash)
+        client = self._clients.get(account)
         if client is None:
             name = self._system.world.identity()
             client = Client(self._system, name, self._connect(url, settings, name))
-            clients[server] = client
+            self._clients[account] = client
+        if client is not self._latest.get(server):
+            self._latest[server] = client
             self._proxies.clear()  # they may have a client without these settings
         return client
 
@@ -307,7 +336,7 @@ class RedisClients(Part):
 
         if len(self._proxies) >= _MAX_PROXIES:
             self._proxies.clear()  # they are made again when needed
-        proxy = RemoteCell(send, self._system, ref.path)
+        proxy = _AddressCell(send, self._system, ref.path)
         self._proxies[ref.path] = proxy
         return proxy
 
@@ -320,5 +349,5 @@ class RedisClients(Part):
     async def finish(self) -> None:
         if self.consumers:
             await asyncio.wait(list(self.consumers))
-        for client in [*self._plain.values(), *self._configured.values()]:
+        for client in list(self._clients.values()):
             await client.finish()

@@ -36,10 +36,12 @@ class Settings(NamedTuple):
     Attributes:
         url: That of the server and its database, without credentials and options.
         new_connection: Makes a connection of redis-py, whose methods have no types.
+        credentials_hash: Tells apart the users and passwords of one server.
     """
 
     url: str
     new_connection: Callable[[], Any]
+    credentials_hash: int
 
     @override
     def __repr__(self) -> str:
@@ -60,7 +62,8 @@ def settings_of(where: str, redis: object) -> Settings:
         imported(where, module, "redis-py and hiredis", "redis")
     imported(where, "msgspec", "msgspec", "redis")
     pool = _pool_of(where, redis)
-    return Settings(_public_url(pool), partial(_new_connection, pool))
+    credentials = (pool.connection_kwargs.get("username"), pool.connection_kwargs.get("password"))
+    return Settings(_public_url(pool), partial(_new_connection, pool), hash(credentials))
 
 
 def _new_connection(pool: Any) -> Any:
@@ -129,7 +132,7 @@ class Connection:
     """A connection that is made when it is needed. It never repeats a command.
 
     Attributes:
-        has_connected: Whether the server was ever reached. Until then, the URL may be wrong.
+        has_connected: Whether the server was ever reached.
     """
 
     def __init__(self, settings: Settings) -> None:
@@ -160,14 +163,24 @@ class Connection:
         """Send commands together, and append each reply or refusal to a list as it arrives."""
         async with self._lock:
             try:
-                async with asyncio.timeout(_REPLY_TIMEOUT):
-                    await self._exchange(commands, replies)
+                await self._exchange_in_time(commands, replies)
             except BaseException as error:
                 # Replies may be outstanding, and the next call would take them for its own.
                 await self.close()
                 if isinstance(error, self._errors.RedisError | OSError):
                     raise self._connection_error(error) from None
                 raise
+
+    async def _exchange_in_time(self, commands: Sequence[Command], replies: list[Any]) -> None:
+        """Wait in two halves, so that the replies are read after a handler has blocked the loop."""
+        loop = asyncio.get_running_loop()
+        half = _REPLY_TIMEOUT / 2
+        async with asyncio.timeout(None) as second_half:
+            first_half = loop.call_later(half, lambda: second_half.reschedule(loop.time() + half))
+            try:
+                await self._exchange(commands, replies)
+            finally:
+                first_half.cancel()
 
     async def _connect(self) -> Any:
         connection = self._settings.new_connection()

@@ -158,8 +158,10 @@ class Consumer:
         self._idle_task = asyncio.current_task()
         try:
             if self._is_new:
-                self._is_new = False
+                if self._is_failing:
+                    await self._reader.join()  # the server may have lost the mailbox
                 await self._wait_for_earlier_claims()
+                self._is_new = False
             entry = await self._reader.take()
         finally:
             self._idle_task = None
@@ -210,7 +212,8 @@ class Consumer:
                 self._unfinished = entry
                 return
             entry = entry._replace(attempt=entry.attempt + 1)
-            await self._renew(entry)
+            if not await self._renew(entry):
+                return
             read = read_message(entry, self._codec)  # the handler may have changed the message
 
     async def _try(self, entry: Entry, read: ReadMessage) -> bool:
@@ -313,8 +316,10 @@ class Consumer:
             if not end.done():
                 await self._renew(entry)
 
-    async def _renew(self, entry: Entry) -> None:
+    async def _renew(self, entry: Entry) -> bool:
+        """Renew a claim; return False if the server says that it is lost."""
         try:
-            await self._reader.renew(entry)
+            return await self._reader.renew(entry)
         except OSError as error:
             self._log_outage(error)
+            return True

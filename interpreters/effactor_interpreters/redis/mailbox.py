@@ -152,6 +152,7 @@ class _RedisInbox(Inbox):
             await reader.leave(None)
         finally:
             await reader.close()
+        self._client.has_reached_server = True
 
     @override
     def started(self) -> None:

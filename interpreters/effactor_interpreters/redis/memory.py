@@ -80,8 +80,6 @@ class MemoryServers:
 class MemoryServer:
     """A `Server` in memory."""
 
-    has_connected = True
-
     def __init__(self, servers: MemoryServers, name: str, client: str) -> None:
         self._servers = servers
         self._name = name
@@ -159,14 +157,15 @@ class MemoryReader:
         await asyncio.wait([changed], timeout=self._lease / 4 if entries else None)
         return None
 
-    async def renew(self, entry: Entry) -> None:
-        """Renew the claim, unless another consumer has handled the entry."""
+    async def renew(self, entry: Entry) -> bool:
+        """Renew the claim, unless another consumer has taken it over."""
         await self._servers.step()
         stored = self._stream.entries.get(entry.position)
-        if stored is not None:
-            stored.consumer = self._name
-            stored.renewed = self._servers.clock()
-            stored.attempts = entry.attempt
+        if stored is None or stored.consumer != self._name:
+            return False
+        stored.renewed = self._servers.clock()
+        stored.attempts = entry.attempt
+        return True
 
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
         """Reply and delete the entry, in this step."""

@@ -83,8 +83,9 @@ class Reader(Protocol):
         """
         ...
 
-    async def renew(self, entry: Entry) -> None:
-        """Renew a claim, and store the number of its attempt."""
+    async def renew(self, entry: Entry) -> bool:
+        """Renew a claim, and store the number of its attempt; False if it has lost the claim."""
+        ...
 
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
         """Send the reply and delete the entry, at the latest with the next call."""
@@ -106,11 +107,6 @@ class Reader(Protocol):
 
 class Server(Protocol):
     """A server, as one client uses it."""
-
-    @property
-    def has_connected(self) -> bool:
-        """Whether the client has ever reached the server. Until then, its URL may be wrong."""
-        ...
 
     async def add(self, key: str, entries: Sequence[Fields]) -> Added:
         """Append entries to a mailbox in order, as far as it has room."""

@@ -33,7 +33,7 @@ _END: Final = 2**63  # a position behind all entries
 _REPLY_SECONDS: Final = 300
 """For how long the replies to a client are kept after the last one, if the client is gone."""
 
-# Two checks must be atomic with their commands, and Redis has no command for either.
+# Three checks must be atomic with their commands, and Redis has no command for them.
 _ADD_IF_ROOM: Final = """
 local maxlen = tonumber(redis.call('GET', KEYS[2]))
 local width = tonumber(ARGV[1])
@@ -43,6 +43,12 @@ for i = 0, count - 1 do
   redis.call('XADD', KEYS[1], '*', unpack(ARGV, 2 + i * width, 1 + (i + 1) * width))
 end
 return {count, maxlen or 0}
+"""
+# XCLAIM alone would take back a claim that another consumer has taken over during a pause.
+_SET_OWN_CLAIM: Final = """
+local group, name, position = ARGV[1], ARGV[2], ARGV[3]
+if #redis.call('XPENDING', KEYS[1], group, position, position, 1, name) == 0 then return 0 end
+return #redis.call('XCLAIM', KEYS[1], group, name, 0, position, 'JUSTID', unpack(ARGV, 4))
 """
 # The entries that a deleted consumer had claimed would never be delivered again. One without claims
 # can be deleted although it lives, because its next read creates it again.
@@ -100,11 +106,6 @@ class RedisStreams:
         self._receiving = Connection(settings)
         self._replies_key = _replies_key(client)
         self._taken: list[bytes] = []  # the positions of replies that are yet to be deleted
-
-    @property
-    def has_connected(self) -> bool:
-        """Whether a message has ever reached the server."""
-        return self._sending.has_connected
 
     async def add(self, key: str, entries: Sequence[Fields]) -> Added:
         """Append entries, which all have the same number of fields."""
@@ -281,12 +282,13 @@ class StreamReader:
         entries = _entries_of_read(await self._call(command))
         return entries[0] if entries else None
 
-    async def renew(self, entry: Entry) -> None:
+    async def renew(self, entry: Entry) -> bool:
         """Claim the entry again, which resets its age."""
-        await self._set_claim(entry.position, "RETRYCOUNT", entry.attempt)
+        return await self._set_claim(entry.position, "RETRYCOUNT", entry.attempt)
 
-    async def _set_claim(self, position: bytes, *options: str | int) -> None:
-        await self._call(("XCLAIM", self._key, GROUP, self._name, 0, position, *options, "JUSTID"))
+    async def _set_claim(self, position: bytes, *options: str | int) -> bool:
+        command = ("EVAL", _SET_OWN_CLAIM, 1, self._key, GROUP, self._name, position, *options)
+        return bool(await self._call(command))
 
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
         """Defer the commands, so that they need no round trip of their own."""

@@ -96,7 +96,8 @@ class ShutdownGate:
         if isinstance(message, SystemMessage) or cell.closed:
             return True
         if self.is_inside():
-            self.receivers[cell] = None
+            if not cell.is_elsewhere:  # a shutdown does not wait for the work of another process
+                self.receivers[cell] = None
             return True
         if reply is None:
             self._system.dead_letter(message, cell.full_path, CLOSED_TO_ALL, CLOSED)

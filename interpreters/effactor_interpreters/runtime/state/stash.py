@@ -39,8 +39,10 @@ def _stash(_operation: object, fiber: Fiber) -> None:
             "program that a message handler returns, not in a hook such as on_started or in "
             "run_free; in an `async def` handler, write `return stash()`"
         )
-    front = cast("Cell", owner).front  # only a cell handles messages
-    if inbox_at_server(front) is not None:
+    cell = cast("Cell", owner)  # only a cell handles messages
+    front = cell.front
+    # After a failed restart, the placeholder's stash ends with the next start, without a message.
+    if inbox_at_server(front) is not None and not cell.extras.instance_over:
         raise RuntimeError(
             f"stash: the mailbox of {owner.full_path} is at a server, which delivers the next "
             "message only after this one; keep the message in the actor's state instead"
