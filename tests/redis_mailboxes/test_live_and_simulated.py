@@ -32,12 +32,22 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.actors import stash
 from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import Durable, RedisMailbox, Simulation, simulate
 from effactor_interpreters.redis import clients
 
 Scenario: TypeAlias = "Callable[[Site], Awaitable[None]]"
 Run: TypeAlias = Callable[[Scenario], None]
+
+
+class Private(KeyError):
+    """An error that no message declares."""
+
+
+@dataclass
+class Batch:
+    numbers: list[int]
 
 
 @dataclass
@@ -216,6 +226,87 @@ def test_an_actor_that_is_stopped_releases_its_message_before_the_lease_ends(run
         assert await reply == "WAIT"
         await eventually(lambda: second.names, ["wait", "next"])
         assert second.ids[0] == first.ids[0]
+
+    run(scenario)
+
+
+def test_an_attempt_that_a_stop_has_interrupted_counts(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        worker = Worker()
+        ref = await site.start(worker, max_attempts=1)
+        await site.ref.tell(Job("wait"))
+        await until(lambda: worker.names)
+        await ref.stop("now")
+        second = Worker()
+        second.may_finish.set()
+        await site.start(second, max_attempts=1)
+        await site.ref.ask(Job("next"))
+        assert second.names == ["next"]
+        assert [each.message for each in site.shop.dead_letters] == [Job("wait")]
+
+    run(scenario)
+
+
+def test_a_stop_between_two_attempts_keeps_the_message(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        first = Worker()
+        ref = await site.start(first)
+        await site.ref.tell(Job("raise"))
+        await until(lambda: len(first.names) > 1)
+        await ref.stop()
+        await ref.join()
+        await site.shop.spawn(OldWorker, mailbox=site.mailbox(max_attempts=1))
+        await site.ref.ask(Job("next"))
+        assert [each.message for each in site.shop.dead_letters] == [Job("raise")]
+
+    run(scenario)
+
+
+def test_each_attempt_gets_the_message_as_it_was_sent(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        seen: list[int] = []
+
+        class Popper(Actor[Batch]):
+            @handler
+            def pop(self, message: Batch) -> None:
+                seen.append(message.numbers.pop())
+                raise KeyError("sku")
+
+        await site.shop.spawn(Popper, mailbox=site.mailbox(max_attempts=2))
+        await site.ref.tell(Batch([1, 2]))
+        await until(lambda: site.shop.dead_letters)
+        assert seen == [2, 2]
+
+    run(scenario)
+
+
+def test_an_undeclared_error_arrives_as_its_built_in_base_and_stash_is_refused(run: Run) -> None:
+    class Odd(Actor[str]):
+        @handler
+        def act(self, message: str) -> Any:
+            if message == "stash":
+                return stash()
+            raise Private("sku")
+
+    async def scenario(site: Site) -> None:
+        await site.shop.spawn(Odd, mailbox=site.mailbox())
+        with pytest.raises(KeyError) as caught:
+            await site.ref.ask("raise")
+        assert caught.type is KeyError
+        with pytest.raises(RuntimeError, match="is at a server"):
+            await site.ref.ask("stash")
+
+    run(scenario)
+
+
+def test_each_database_has_its_own_mailboxes(run: Run) -> None:
+    async def scenario(site: Site) -> None:
+        server, _, key = site.ref.path.rpartition("/")
+        await site.web.tell(ActorRef[Job].at(f"{server}/2/{key}"), Job("elsewhere"))
+        worker = Worker()
+        await site.start(worker)
+        await site.ref.ask(Job("here"))
+        assert worker.names == ["here"]
 
     run(scenario)
 

@@ -78,6 +78,13 @@ def claims(server: RedisServer, key: str) -> int:
     return count_of(server, "redis.call('XPENDING', KEYS[1], 'actors')[1]", key)
 
 
+def claim_and_crash(server: RedisServer, key: str) -> None:
+    """Leave the claims of an actor that has crashed on all entries of a new mailbox."""
+    server.do("XGROUP", "CREATE", key, "actors", 0)
+    read = "#redis.call('XREADGROUP', 'GROUP', 'actors', 'crashed', 'STREAMS', KEYS[1], '>')"
+    count_of(server, read, key)
+
+
 def calls(server: RedisServer, command: str) -> int:
     return int(server.info(f"cmdstat_{command}").removeprefix("calls=").partition(",")[0] or 0)
 
@@ -126,6 +133,16 @@ async def test_a_paused_process_loses_its_message_and_works_again_afterwards(
         process.terminate()
         assert await asyncio.to_thread(process.wait) == 0
     assert length(redis_server, mailbox.key) == 0
+
+
+async def test_a_crash_counts_as_an_attempt(redis_server: RedisServer) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key(), max_attempts=1, lease=0.1)
+    async with ActorSystem() as system:
+        await mailbox.ref(system).tell(Job("kills"))
+        claim_and_crash(redis_server, mailbox.key)
+        ref = await system.spawn(Worker, mailbox=mailbox)
+        await ref.ask(Job("next"))
+        assert system.dead_letters[0].message == Job("kills")
 
 
 async def test_an_actor_gives_up_a_message_that_another_has_taken_over(
@@ -239,11 +256,22 @@ async def test_a_backlog_is_read_in_pieces(redis_server: RedisServer) -> None:
         await eventually(lambda: len(worker.names), 250)
 
 
+async def test_an_actor_without_a_limit_removes_the_earlier_one(redis_server: RedisServer) -> None:
+    key = new_key()
+    async with ActorSystem() as system:
+        for maxlen, exists in ((1, b":1"), (None, b":0")):
+            await system.spawn(Worker, mailbox=RedisMailbox(redis_server.url, key, maxlen))
+            assert redis_server.do("EXISTS", f"{key}:maxlen") == exists
+
+
 async def test_only_the_stream_stays_after_a_shutdown(start_redis: StartRedis) -> None:
     server = start_redis()
     async with ActorSystem() as system:
         ref = await system.spawn(Worker, mailbox=RedisMailbox(server.url, "jobs"))
         await ref.ask(Job("a"))
+        await ref.ask(Job("b"))
+        replies = "redis.call('XLEN', redis.call('KEYS', KEYS[1])[1])"
+        assert count_of(server, replies, "effactor:replies:*") <= 1
         lifetime = "redis.call('TTL', redis.call('KEYS', KEYS[1])[1])"
         assert count_of(server, lifetime, "effactor:replies:*") > 0  # in case of a crash
     assert server.do("DBSIZE") == b":1"
@@ -343,9 +371,7 @@ async def test_an_outage_does_not_end_the_wait_for_the_claim_of_a_crashed_actor(
     async with ActorSystem() as system:
         ref = mailbox.ref(system)
         await ref.tell(Job("first"))
-        server.do("XGROUP", "CREATE", "jobs", "actors", 0)
-        read = "#redis.call('XREADGROUP', 'GROUP', 'actors', 'crashed', 'STREAMS', KEYS[1], '>')"
-        count_of(server, read, "jobs")
+        claim_and_crash(server, "jobs")
         await system.spawn(lambda: worker, mailbox=mailbox)
         await until(lambda: calls(server, "xpending") > 2)
         if is_flushed:
