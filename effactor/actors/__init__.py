@@ -28,7 +28,7 @@ from effactor.actors._envelope import (
     SendOptions,
 )
 from effactor.actors._handler import handler
-from effactor.actors._mailbox_order import Full, Inbox, Overflow, Queued
+from effactor.actors._mailbox_order_and_overflow import Full, Inbox, Overflow, Queued
 from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, Order, ThreadedMailbox
 from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._pool import Pool, pool

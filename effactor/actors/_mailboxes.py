@@ -15,7 +15,7 @@ from typing_extensions import override
 
 from effactor._arguments import Duration, check_choice, count, seconds
 from effactor._quoting import quoted
-from effactor.actors._mailbox_order import FifoInbox, Inbox, Overflow, PriorityInbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox, Inbox, Overflow, PriorityInbox
 
 Order = Literal["fifo", "priority"]
 

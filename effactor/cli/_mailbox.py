@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
-from effactor._quoting import one_line
+from effactor._quoting import one_line, quoted
 from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document
 from effactor.errors import ServerFull
 from effactor_interpreters.redis.connection import Connection, settings_of
@@ -95,6 +95,13 @@ async def _apply(
     stored = DeadLetters(connection, key)
     try:
         chosen = [entry for entry in await stored.read() if not ids or entry.message_id in ids]
+        found = {entry.message_id for entry in chosen}
+        for wanted in ids:
+            if wanted not in found:
+                raise WrongInput(
+                    f"the mailbox {quoted(key)} has no dead letter {quoted(wanted)}; nothing was "
+                    "changed, and list shows the ids"
+                )
         for entry in chosen:
             if action == "resend":
                 await stored.resend(entry)

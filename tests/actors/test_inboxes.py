@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.actors import Full, Overflow
-from effactor.actors._mailbox_order import FifoInbox, PriorityInbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox, PriorityInbox
 
 OVERFLOWS: tuple[Overflow, ...] = get_args(Overflow)
 

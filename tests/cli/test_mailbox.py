@@ -46,6 +46,7 @@ def test_an_old_worker_keeps_messages_of_a_newer_version_and_the_command_resends
     assert kept["message"] == '{"name":"kept"}'
     assert "declare the class" in kept["reason"]
     assert "--all" in command("drop").err
+    assert "no dead letter 'typo'" in command("drop", kept["id"], "typo").err
     assert dropped["id"] in command("drop", dropped["id"]).out
     assert json.loads(command("resend", "--json").out) == [kept]
     assert command("list").out == "no dead letters\n"

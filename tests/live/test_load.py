@@ -11,7 +11,7 @@ from unittest.mock import patch
 import pytest
 
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
-from effactor.actors._mailbox_order import FifoInbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.errors import MailboxFull
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 

@@ -12,12 +12,12 @@ from plugin_sessions import AUTO, FEW, STRICT, command_of, kept
 from sessions import MODULE, plugin_options
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
-from effactor_interpreters.testing import explored_item, options, session_summary
+from effactor_interpreters.testing import explore_marker, options, session_summary
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
 
-assert explored_item, session_summary
+assert explore_marker, session_summary
 
 # ------------------------------------------------------------------------ running
 

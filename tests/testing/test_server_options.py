@@ -11,14 +11,14 @@ from plugin_sessions import AUTO, command_of
 
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
-from effactor_interpreters.testing import explored_item
+from effactor_interpreters.testing import explore_marker
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
     from redis_servers import RedisServer
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
-assert explored_item
+assert explore_marker
 assert redis.asyncio
 
 pytestmark = pytest.mark.process

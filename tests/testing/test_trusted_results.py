@@ -9,12 +9,12 @@ import pytest
 from plugin_sessions import AUTO, FEW, kept
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
-from effactor_interpreters.testing import explored_item
+from effactor_interpreters.testing import explore_marker
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
 
-assert explored_item
+assert explore_marker
 
 pytestmark = pytest.mark.process
 

@@ -4,7 +4,7 @@ The mailbox, supervision, watchers, middleware, pool and stop policy of a placed
 system that spawned it, its *home*. Only its object is on a host.
 
 * The home's end: `placed_actors` has the proxy of each placed actor, and chooses its host.
-  `host_link` follows one host from its start to its end, and `watchdog` kills one that hangs.
+  `host_lifecycle` follows one host from its start to its end, and `watchdog` kills one that hangs.
 * `host`: the host's end.
 * `messages`: messages, streamed replies and refs between the two ends. They travel as `calls`.
 * `pickling` turns the values of calls into packets, and `copied_errors` does so for exceptions.

@@ -27,7 +27,7 @@ from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unh
 from effactor.programs._scopes import current_scope
 from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy
-from effactor_interpreters.hosts.host_link import ToHost
+from effactor_interpreters.hosts.host_lifecycle import ToHost
 from effactor_interpreters.hosts.persistent_sends import SendsFromHost
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped

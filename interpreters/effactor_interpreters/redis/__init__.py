@@ -29,8 +29,8 @@ The modules:
 
 * `mailbox` is `RedisMailbox`, and `consumer` gives its entries to an actor.
 * `clients` sends the messages of one system, and waits for their replies.
-* `server` is what these need of a server. `streams` implements it on Redis, over a `connection`,
-  and `memory` implements it for simulations.
+* `server` is what these need of a server. `memory` implements it for simulations. `real_server`
+  and `claims_and_redelivery` implement it on Redis, with `keys_and_entries`, over a `connection`.
 * `encoding` writes and reads messages, replies and errors.
 * `dead_letters` is for the command `effactor mailbox`, and `registry_store` is
   `RedisRegistryStore`.

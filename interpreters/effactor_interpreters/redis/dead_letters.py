@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.redis.streams import dead_letters_key, entries_of, flattened
+from effactor_interpreters.redis.keys_and_entries import dead_letters_key, entries_of, flattened
 
 if TYPE_CHECKING:
     from effactor_interpreters.redis.connection import Connection

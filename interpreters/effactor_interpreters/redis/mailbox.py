@@ -11,7 +11,7 @@ from typing_extensions import override
 
 from effactor._arguments import Duration, check_type, count, in_seconds
 from effactor._quoting import quoted
-from effactor.actors._mailbox_order import Inbox, Queued
+from effactor.actors._mailbox_order_and_overflow import Inbox, Queued
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._ref import ActorRef
 from effactor.topics._topic import MAX_ATTEMPTS

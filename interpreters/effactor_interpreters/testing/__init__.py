@@ -3,7 +3,7 @@
 The modules of the plugin, from the top:
 
 * `plugin`: the hooks and the fixtures; which tests are explored
-* `explored_item`: the stages of one test: shared fixtures, servers, the search
+* `explore_marker`: the stages of one test: shared fixtures, servers, the search
 * `scenario_runs`: the search of one test, and the report of its failure
 * `scenarios`: a test with its fixtures as a scenario
 * `shared_loops`: whether a test uses the real event loop of a shared fixture

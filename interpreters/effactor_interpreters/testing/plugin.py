@@ -106,7 +106,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         item.get_closest_marker("explore") or "sim" in getattr(item, "fixturenames", ())
         for item in session.items
     ):
-        import_module("effactor_interpreters.testing.explored_item")
+        import_module("effactor_interpreters.testing.explore_marker")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -114,7 +114,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Run explored tests in the simulator, instead of pytest-asyncio and similar plugins."""
     if not isinstance(item, pytest.Function) or not _asks_for_simulator(item):
         return
-    from effactor_interpreters.testing.explored_item import ExploredItem
+    from effactor_interpreters.testing.explore_marker import ExploredItem
 
     finding = Finding()
     explored = ExploredItem(item, finding)

@@ -12,7 +12,7 @@ from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
 from effactor.actors._checks import check_spawn
-from effactor.actors._mailbox_order import FifoInbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._ref import ActorRef, forget_methods
 from effactor.actors._spawn_options import DEFAULT, Props

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.actors._mailbox_order import FifoInbox, Full
+from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._virtual import ROOT, Address, VirtualId, kind_of, name_of

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._behavior import Behavior
     from effactor.actors._envelope import Middleware, Next
-    from effactor.actors._mailbox_order import Inbox
+    from effactor.actors._mailbox_order_and_overflow import Inbox
     from effactor.actors._spawn_options import Props
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope

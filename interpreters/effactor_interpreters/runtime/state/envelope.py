@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from effactor.actors._envelope import CancellationToken, MessageKind
-    from effactor.actors._mailbox_order import Full
+    from effactor.actors._mailbox_order_and_overflow import Full
     from effactor.actors._ref import ActorRef
     from effactor.programs._scopes import CheckpointRecords, KeyScope
     from effactor_interpreters.fibers.context_variables import Carried

@@ -3,8 +3,8 @@
 A full mailbox rejects, drops or lets wait. Canceled and expired asks are removed from it.
 
 The order of users' messages, and what happens to one too many, is up to an `Inbox`: see
-`effactor/actors/_mailbox_order.py`. Users can write their own. The queue adds what must hold for
-every inbox. It hands out its contents in this order:
+`effactor/actors/_mailbox_order_and_overflow.py`. Users can write their own. The queue adds what
+must hold for every inbox. It hands out its contents in this order:
 
 1. `items`: system messages, and messages that were put back. Without an inbox, everything is here.
 2. `inbox`: users' messages. Whenever one leaves, the first of the `blocked` senders gets its room.
@@ -43,7 +43,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 from typing_extensions import TypeVar
 
 from effactor._quoting import quoted
-from effactor.actors._mailbox_order import FifoInbox, Full, Inbox
+from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full, Inbox
 from effactor.errors import ActorStopped, MailboxFull, MessageDropped
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
@@ -75,7 +75,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from effactor.actors._envelope import SendOptions
-    from effactor.actors._mailbox_order import PriorityInbox, Queued
+    from effactor.actors._mailbox_order_and_overflow import PriorityInbox, Queued
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Configuration
     from effactor_interpreters.runtime.state.replies import Reply, Waiting

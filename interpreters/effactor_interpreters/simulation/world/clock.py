@@ -1,7 +1,7 @@
 """`VirtualClock`: the true time of a run.
 
-Invariant: only `advance_to` moves the time, and never backwards. It is called when a timer fires,
-when `sim.advance` has nothing left to run, and by `skip`.
+Invariant: only `advance_to` moves the time, and never backwards. It is called when a timer fires
+(stepping/stepper.py), when `sim.advance` has nothing left to run, and by `skip`.
 """
 
 from __future__ import annotations

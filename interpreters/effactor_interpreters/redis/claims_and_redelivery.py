@@ -1,7 +1,4 @@
-"""The commands for a mailbox on a real server.
-
-For the mailbox `orders`, the keys are the stream `orders`, its limit `orders:maxlen`, and the
-stream `orders:dead-letters`. A client that asks has the stream `effactor:replies:<name>`.
+"""`StreamReader`: claims and acknowledges entries on a real server, and takes over ended claims.
 
 A full server refuses XADD, XGROUP CREATE and each MULTI. A consumer needs none of these to handle
 and delete a message, so a full server can be drained.
@@ -12,44 +9,40 @@ from __future__ import annotations
 import logging
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 
 from effactor.errors import ServerFull
-from effactor_interpreters.redis.connection import Command, CommandRefused, Connection, settings_of
-from effactor_interpreters.redis.server import Added, Entry, Fields, StoredReply
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from effactor_interpreters.redis.connection import Settings
+from effactor_interpreters.redis.connection import Command, CommandRefused, Connection
+from effactor_interpreters.redis.keys_and_entries import (
+    BLOCK_MILLISECONDS,
+    PAGE,
+    dead_letters_key,
+    entries_of,
+    entries_of_read,
+    flattened,
+    maxlen_key,
+    replies_key,
+)
+from effactor_interpreters.redis.server import Entry, StoredReply
 
 _log = logging.getLogger("effactor.redis")
 
+
 GROUP: Final = "actors"
-_BLOCK_MILLISECONDS: Final = 1000
 _MIN_BLOCK_MILLISECONDS: Final = 10
-_PAGE: Final = 100
 _END: Final = 2**63  # a position behind all entries
 _REPLY_SECONDS: Final = 300
 """For how long the replies to a client are kept after the last one, if the client is gone."""
 
-# Three checks must be atomic with their commands, and Redis has no command for them.
-_ADD_IF_ROOM: Final = """
-local maxlen = tonumber(redis.call('GET', KEYS[2]))
-local width = tonumber(ARGV[1])
-local count = (#ARGV - 1) / width
-if maxlen then count = math.max(0, math.min(count, maxlen - redis.call('XLEN', KEYS[1]))) end
-for i = 0, count - 1 do
-  redis.call('XADD', KEYS[1], '*', unpack(ARGV, 2 + i * width, 1 + (i + 1) * width))
-end
-return {count, maxlen or 0}
-"""
+
 # XCLAIM alone would take back a claim that another consumer has taken over during a pause.
 _SET_OWN_CLAIM: Final = """
 local group, name, position = ARGV[1], ARGV[2], ARGV[3]
 if #redis.call('XPENDING', KEYS[1], group, position, position, 1, name) == 0 then return 0 end
 return #redis.call('XCLAIM', KEYS[1], group, name, 0, position, 'JUSTID', unpack(ARGV, 4))
 """
+
+
 # The entries that a deleted consumer had claimed would never be delivered again. One without claims
 # can be deleted although it lives, because its next read creates it again.
 _DELETE_CONSUMERS_WITHOUT_CLAIMS: Final = """
@@ -58,94 +51,6 @@ for _, consumer in ipairs(redis.call('XINFO', 'CONSUMERS', KEYS[1], ARGV[1])) do
   if claims == 0 then redis.call('XGROUP', 'DELCONSUMER', KEYS[1], ARGV[1], name) end
 end
 """
-
-
-def dead_letters_key(key: str) -> str:
-    """Return the key of the dead letters of a mailbox."""
-    return f"{key}:dead-letters"
-
-
-def _maxlen_key(key: str) -> str:
-    return f"{key}:maxlen"
-
-
-def _replies_key(client: str) -> str:
-    return f"effactor:replies:{client}"
-
-
-def flattened(fields: Fields) -> list[bytes]:
-    """Return fields as the arguments of XADD."""
-    return [part for field in fields.items() for part in field]
-
-
-def entries_of(reply: list[Any]) -> list[Entry]:
-    """Read the list of entries in a reply."""
-    return [
-        Entry(position, dict(zip(parts[::2], parts[1::2], strict=True)))
-        for position, parts in reply
-    ]
-
-
-def _entries_of_read(reply: list[Any] | None) -> list[Entry]:
-    """Read the reply of XREAD or XREADGROUP for one stream."""
-    if not reply:
-        return []
-    [(_key, entries)] = reply
-    return entries_of(entries)
-
-
-@final
-class RedisStreams:
-    """A `Server` on Redis. It has one connection to send, and one to wait for replies."""
-
-    def __init__(self, url: str, settings: Settings | None, client: str) -> None:
-        """Begin unconnected. Without *settings*, the URL is all that the server needs."""
-        settings = settings or settings_of(url, url)
-        self._settings = settings
-        self._sending = Connection(settings)
-        self._receiving = Connection(settings)
-        self._replies_key = _replies_key(client)
-        self._taken: list[bytes] = []  # the positions of replies that are yet to be deleted
-
-    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
-        """Append entries, which all have the same number of fields."""
-        parts = [part for fields in entries for part in flattened(fields)]
-        width = len(parts) // len(entries)
-        command: Command = ("EVAL", _ADD_IF_ROOM, 2, key, _maxlen_key(key), width, *parts)
-        [added] = await self._sending.call(command)
-        return Added(*added)
-
-    def reader(self, key: str, name: str, lease: float, maxlen: int | None) -> StreamReader:
-        """Make a consumer with a connection of its own, on which it blocks."""
-        return StreamReader(Connection(self._settings), key, name, lease, maxlen)
-
-    async def take_replies(self) -> list[StoredReply]:
-        """Read replies. Only the next call deletes them, so a lost connection loses none."""
-        key = self._replies_key
-        commands: list[Command] = [("XDEL", key, *self._taken)] if self._taken else []
-        commands.append(("XREAD", "COUNT", _PAGE, "BLOCK", _BLOCK_MILLISECONDS, "STREAMS", key, 0))
-        *_, found = await self._receiving.call(*commands)
-        entries = _entries_of_read(found)
-        self._taken = [entry.position for entry in entries]
-        return [
-            StoredReply(
-                reply_to=entry.text(b"reply_to"),
-                kind=entry.text(b"kind"),
-                type_name=entry.text(b"type"),
-                data=entry.fields.get(b"data", b""),
-            )
-            for entry in entries
-        ]
-
-    async def close(self) -> None:
-        """Delete the stream of replies, and disconnect."""
-        try:
-            if self._receiving.has_connected:
-                with suppress(OSError):  # then it expires
-                    await self._sending.call(("DEL", self._replies_key))
-        finally:
-            await self._receiving.close()
-            await self._sending.close()
 
 
 class _Claim(NamedTuple):
@@ -171,7 +76,7 @@ class StreamReader:
         self._maxlen = maxlen
         # For so long a read blocks. Then the consumer looks for leases that have ended.
         quarter = max(self._lease_milliseconds // 4, _MIN_BLOCK_MILLISECONDS)
-        self._block_milliseconds = min(quarter, _BLOCK_MILLISECONDS)
+        self._block_milliseconds = min(quarter, BLOCK_MILLISECONDS)
         self._next_search = 0.0
         self._deferred: list[Command] = []  # they are sent before the next command, until confirmed
         self._must_recover = False
@@ -207,10 +112,10 @@ class StreamReader:
             ("XREADGROUP", "GROUP", GROUP, self._name, "COUNT", 1, "STREAMS", key, _END)
         )
         if self._maxlen is None:
-            await self._call(("DEL", _maxlen_key(key)))
+            await self._call(("DEL", maxlen_key(key)))
         else:
             with suppress(ServerFull):  # it refuses all messages anyway
-                await self._call(("SET", _maxlen_key(key), self._maxlen))
+                await self._call(("SET", maxlen_key(key), self._maxlen))
 
     async def _create_group(self) -> None:
         try:
@@ -227,11 +132,11 @@ class StreamReader:
         return [_Claim(*line) for line in lines]
 
     async def _own_claims(self) -> list[_Claim]:
-        return await self._claims("-", "+", _PAGE, self._name)
+        return await self._claims("-", "+", PAGE, self._name)
 
     async def claim_ages(self) -> dict[bytes, float]:
         """Return the ages of the oldest claims."""
-        claims = await self._claims("-", "+", _PAGE)
+        claims = await self._claims("-", "+", PAGE)
         return {claim.position: claim.idle_milliseconds / 1000 for claim in claims}
 
     async def take(self) -> Entry | None:
@@ -261,7 +166,7 @@ class StreamReader:
         if time.monotonic() < self._next_search:
             return None
         lease = self._lease_milliseconds
-        for claim in await self._claims("IDLE", lease, "-", "+", _PAGE):
+        for claim in await self._claims("IDLE", lease, "-", "+", PAGE):
             entry = await self._claim(claim, lease, attempt=claim.deliveries + 1)
             if entry is not None:
                 await self._delete_idle_consumers()
@@ -279,7 +184,7 @@ class StreamReader:
     async def _read(self) -> Entry | None:
         limits = ("COUNT", 1, "BLOCK", self._block_milliseconds)
         command = ("XREADGROUP", "GROUP", GROUP, self._name, *limits, "STREAMS", self._key, ">")
-        entries = _entries_of_read(await self._call(command))
+        entries = entries_of_read(await self._call(command))
         return entries[0] if entries else None
 
     async def renew(self, entry: Entry) -> bool:
@@ -293,7 +198,7 @@ class StreamReader:
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
         """Defer the commands, so that they need no round trip of their own."""
         if reply is not None:
-            key = _replies_key(reply.client)
+            key = replies_key(reply.client)
             about = ("reply_to", reply.reply_to, "kind", reply.kind, "type", reply.type_name)
             self._deferred.append(("XADD", key, "*", *about, "data", reply.data))
             self._deferred.append(("EXPIRE", key, _REPLY_SECONDS))

@@ -1,0 +1,52 @@
+"""The keys of a mailbox on a real server, and the form of its entries.
+
+For the mailbox `orders`, the keys are the stream `orders`, its limit `orders:maxlen`, and the
+stream `orders:dead-letters`. A client that asks has the stream `effactor:replies:<name>`.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from effactor_interpreters.redis.server import Entry, Fields
+
+BLOCK_MILLISECONDS: Final = 1000
+
+
+PAGE: Final = 100
+
+
+def dead_letters_key(key: str) -> str:
+    """Return the key of the dead letters of a mailbox."""
+    return f"{key}:dead-letters"
+
+
+def maxlen_key(key: str) -> str:
+    """Return the key of the limit of a mailbox."""
+    return f"{key}:maxlen"
+
+
+def replies_key(client: str) -> str:
+    """Return the key of the replies to a client."""
+    return f"effactor:replies:{client}"
+
+
+def flattened(fields: Fields) -> list[bytes]:
+    """Return fields as the arguments of XADD."""
+    return [part for field in fields.items() for part in field]
+
+
+def entries_of(reply: list[Any]) -> list[Entry]:
+    """Read the list of entries in a reply."""
+    return [
+        Entry(position, dict(zip(parts[::2], parts[1::2], strict=True)))
+        for position, parts in reply
+    ]
+
+
+def entries_of_read(reply: list[Any] | None) -> list[Entry]:
+    """Read the reply of XREAD or XREADGROUP for one stream."""
+    if not reply:
+        return []
+    [(_key, entries)] = reply
+    return entries_of(entries)

@@ -1,0 +1,90 @@
+"""`RedisStreams`: stores messages and reads replies on a real server."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, final
+
+from effactor_interpreters.redis.claims_and_redelivery import StreamReader
+from effactor_interpreters.redis.connection import Command, Connection, settings_of
+from effactor_interpreters.redis.keys_and_entries import (
+    BLOCK_MILLISECONDS,
+    PAGE,
+    entries_of_read,
+    flattened,
+    maxlen_key,
+    replies_key,
+)
+from effactor_interpreters.redis.server import Added, Fields, StoredReply
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.redis.connection import Settings
+
+
+# The check for room must be atomic with the XADD, and Redis has no command for that.
+_ADD_IF_ROOM: Final = """
+local maxlen = tonumber(redis.call('GET', KEYS[2]))
+local width = tonumber(ARGV[1])
+local count = (#ARGV - 1) / width
+if maxlen then count = math.max(0, math.min(count, maxlen - redis.call('XLEN', KEYS[1]))) end
+for i = 0, count - 1 do
+  redis.call('XADD', KEYS[1], '*', unpack(ARGV, 2 + i * width, 1 + (i + 1) * width))
+end
+return {count, maxlen or 0}
+"""
+
+
+@final
+class RedisStreams:
+    """A `Server` on Redis. It has one connection to send, and one to wait for replies."""
+
+    def __init__(self, url: str, settings: Settings | None, client: str) -> None:
+        """Begin unconnected. Without *settings*, the URL is all that the server needs."""
+        settings = settings or settings_of(url, url)
+        self._settings = settings
+        self._sending = Connection(settings)
+        self._receiving = Connection(settings)
+        self._replies_key = replies_key(client)
+        self._taken: list[bytes] = []  # the positions of replies that are yet to be deleted
+
+    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
+        """Append entries, which all have the same number of fields."""
+        parts = [part for fields in entries for part in flattened(fields)]
+        width = len(parts) // len(entries)
+        command: Command = ("EVAL", _ADD_IF_ROOM, 2, key, maxlen_key(key), width, *parts)
+        [added] = await self._sending.call(command)
+        return Added(*added)
+
+    def reader(self, key: str, name: str, lease: float, maxlen: int | None) -> StreamReader:
+        """Make a consumer with a connection of its own, on which it blocks."""
+        return StreamReader(Connection(self._settings), key, name, lease, maxlen)
+
+    async def take_replies(self) -> list[StoredReply]:
+        """Read replies. Only the next call deletes them, so a lost connection loses none."""
+        key = self._replies_key
+        commands: list[Command] = [("XDEL", key, *self._taken)] if self._taken else []
+        commands.append(("XREAD", "COUNT", PAGE, "BLOCK", BLOCK_MILLISECONDS, "STREAMS", key, 0))
+        *_, found = await self._receiving.call(*commands)
+        entries = entries_of_read(found)
+        self._taken = [entry.position for entry in entries]
+        return [
+            StoredReply(
+                reply_to=entry.text(b"reply_to"),
+                kind=entry.text(b"kind"),
+                type_name=entry.text(b"type"),
+                data=entry.fields.get(b"data", b""),
+            )
+            for entry in entries
+        ]
+
+    async def close(self) -> None:
+        """Delete the stream of replies, and disconnect."""
+        try:
+            if self._receiving.has_connected:
+                with suppress(OSError):  # then it expires
+                    await self._sending.call(("DEL", self._replies_key))
+        finally:
+            await self._receiving.close()
+            await self._sending.close()
