@@ -24,7 +24,7 @@ from effactor.agents._events import CURRENT, Followed, TaskSpan, outlet_of
 from effactor.errors import Failed
 from effactor.programs._call import free_call
 from effactor.programs._program import Program
-from effactor.programs._scopes import new_attempt
+from effactor.programs._step_keys import new_attempt
 from effactor.programs._structure import is_program
 from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule

@@ -16,7 +16,7 @@ from effactor.agents._agent import AgentActor
 from effactor.agents._events import CURRENT
 from effactor.agents._models import INCOMPLETE
 from effactor.errors import ModelFailed
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
     import pydantic_ai

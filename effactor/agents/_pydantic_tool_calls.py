@@ -11,7 +11,7 @@ from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from typing_extensions import override
 
 from effactor.programs._checkpoints import checkpoint
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
     from pydantic_ai import RunContext, ToolCallPart

@@ -1,6 +1,6 @@
 """`checkpoint`: a call inside a step whose outcome is stored, so that a repeated step skips it.
 
-`_scopes.py` explains how a checkpoint is known, and when an exception is stored.
+`_step_keys.py` explains how a checkpoint is known, and when an exception is stored.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from effactor._arguments import check_callable, check_type
 from effactor._quoting import quoted
 from effactor._typevars import A
 from effactor.programs._exits import Died, Succeeded
-from effactor.programs._scopes import PROGRAM_BODY, CheckpointId, current_scope
+from effactor.programs._step_keys import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program
 
 if TYPE_CHECKING:
-    from effactor.programs._scopes import CheckpointRecords, KeyScope
+    from effactor.programs._step_keys import CheckpointRecords, KeyScope
 
 P = ParamSpec("P")
 

@@ -7,7 +7,7 @@ from effactor.stream_agents._serdes import Serde
 from effactor.stream_agents._streams import StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic, Record
-from effactor.stream_agents._windows import hopping, tumbling
+from effactor.stream_agents._window_kinds import hopping, tumbling
 
 __all__ = [
     "App",

@@ -22,7 +22,7 @@ from effactor.stream_agents._stores import TableDefinition, TableStore
 from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._values import ValueCodec
 from effactor.stream_agents._window_and_expiry_stores import Expiring, Windowed
-from effactor.stream_agents._windows import Windows
+from effactor.stream_agents._window_kinds import Windows
 from effactor.streams._event_fields import LONGEST
 from effactor.topics._changelog import Changelog, ChangelogPage
 from effactor.topics._topic import topic

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._changes import Changes
     from effactor.stream_agents._drafts import Draft
-    from effactor.stream_agents._windows import Windows
+    from effactor.stream_agents._window_kinds import Windows
     from effactor.topics._changelog import Changelog
 
 Outer = TypeVar("Outer")

@@ -38,7 +38,7 @@ from effactor import (
 from effactor.errors import ActorStopped, Deadlock, Livelock, MissingAnswer
 from effactor.interpreters import Simulation, dry_run, explore, simulate, step
 from effactor.programs import Again, Signal, acquire_release, never, step_key
-from effactor.programs._scopes import PROGRAM_BODY, KeyedWork, KeyScope, current_scope
+from effactor.programs._step_keys import PROGRAM_BODY, KeyedWork, KeyScope, current_scope
 
 if TYPE_CHECKING:
     from collections.abc import Callable

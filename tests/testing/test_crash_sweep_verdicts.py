@@ -26,7 +26,7 @@ from effactor import (
 from effactor.errors import BadToken, RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import Again, Interrupted, free_patched
-from effactor_interpreters.testing.crash_sweep.execution import Execution
+from effactor_interpreters.testing.crash_sweep.crash_and_restart import Execution
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
-    from effactor.programs._scopes import CheckpointId
+    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values

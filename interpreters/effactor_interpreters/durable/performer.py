@@ -30,7 +30,7 @@ from effactor.programs._effects import Perform, effect_class
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
-from effactor.programs._scopes import KeyedWork, KeyScope
+from effactor.programs._step_keys import KeyedWork, KeyScope
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.metrics import run_metrics_of

@@ -37,8 +37,8 @@ from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._runs import ReportProgress
-from effactor.programs._scopes import PROGRAM_BODY, current_scope
 from effactor.programs._signals import is_reserved
+from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import is_program, on_build
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,

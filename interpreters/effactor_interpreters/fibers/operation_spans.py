@@ -9,7 +9,7 @@ from effactor.actors._ref import Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._names import name_of_function
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 from effactor.topics._operations import Publish
 from effactor_interpreters.fibers.context_propagation import CarryingFiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, SUSPENDED, OperationFailed

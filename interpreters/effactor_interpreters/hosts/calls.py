@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from effactor.actors._ref import ActorRef
-    from effactor.programs._scopes import KeyScope
+    from effactor.programs._step_keys import KeyScope
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Buffer, Pipe
     from effactor_interpreters.runtime.state.system import System

@@ -18,14 +18,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._scopes import KeyedWork, KeyScope, current_scope
+from effactor.programs._step_keys import KeyedWork, KeyScope, current_scope
 from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor.programs._scopes import CheckpointId
+    from effactor.programs._step_keys import CheckpointId
     from effactor_interpreters.hosts.calls import Answer, CallLink
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import LinkPacket

@@ -24,7 +24,7 @@ from typing_extensions import override
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import StopMode
 from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy
 from effactor_interpreters.hosts.host_lifecycle import ToHost

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from effactor.programs._scopes import KeyedWork, KeyScope
+from effactor.programs._step_keys import KeyedWork, KeyScope
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._quoting import quoted
 from effactor.actors._message import PLAIN
-from effactor.programs._scopes import new_attempt
+from effactor.programs._step_keys import new_attempt
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope

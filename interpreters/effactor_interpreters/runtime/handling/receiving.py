@@ -33,7 +33,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STAS
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
 if TYPE_CHECKING:
-    from effactor.programs._scopes import KeyScope
+    from effactor.programs._step_keys import KeyScope
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
 

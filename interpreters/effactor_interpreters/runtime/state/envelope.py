@@ -25,7 +25,7 @@ from effactor._fields import brief
 from effactor.actors._envelope import SendOptions
 from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailbox_order_and_overflow import Full
     from effactor.actors._ref import ActorRef
-    from effactor.programs._scopes import CheckpointRecords, KeyScope
+    from effactor.programs._step_keys import CheckpointRecords, KeyScope
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Routing

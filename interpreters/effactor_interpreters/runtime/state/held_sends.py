@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

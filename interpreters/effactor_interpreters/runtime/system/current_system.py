@@ -18,7 +18,7 @@ from weakref import WeakKeyDictionary
 
 from effactor._quoting import quoted
 from effactor.errors import UnboundRef
-from effactor.programs._scopes import PROGRAM_BODY, current_scope
+from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.state.cell import Cell

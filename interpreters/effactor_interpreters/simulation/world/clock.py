@@ -28,7 +28,10 @@ class VirtualClock:
         self._footprints = footprints
 
     def advance_to(self, nanoseconds: int) -> None:
-        """Move the time, unless it is later already: a timer may fire after its deadline."""
+        """Jump to the deadline of the timer that fires, or to the end of a wait without timers.
+
+        If it is later already, the time stays: a timer may fire after its deadline.
+        """
         self.nanoseconds = max(self.nanoseconds, nanoseconds)
 
     def skip(self, seconds: float) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from asyncio import AbstractEventLoop, Task
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.programs._scopes import current_scope
+from effactor.programs._step_keys import current_scope
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.turns.current_task import current_tasks

@@ -1,7 +1,7 @@
 """`crash_sweep`: crash, delay and cancel durable runs at each of their points, and check them.
 
-`sweep` is the public function. An `execution` runs one of the `trials` in simulated `processes`,
-whose `points` it counts. `audit` replays the journals that the trials have left.
+`sweep` is the public function. `crash_and_restart` runs one of the `trials` in simulated
+`processes`, whose `points` it counts. `audit` replays the journals that the trials have left.
 
 - For one program, `search` chooses the trials, and `program_execution` runs them.
 - For a client with several runs, `client_search` and `client_execution` do.

@@ -10,7 +10,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.errors import RunStuck
 from effactor.programs._exits import Died
-from effactor_interpreters.testing.crash_sweep.execution import RESTART_SECONDS, Execution
+from effactor_interpreters.testing.crash_sweep.crash_and_restart import RESTART_SECONDS, Execution
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.points import PointCounter
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, RunMoment

@@ -10,7 +10,7 @@ from effactor._quoting import class_of, quoted
 from effactor.programs._exits import Died
 from effactor.programs._signals import Signal
 from effactor_interpreters.simulation.reports.explain import SWEEP
-from effactor_interpreters.testing.crash_sweep.execution import RESTART_SECONDS, Execution
+from effactor_interpreters.testing.crash_sweep.crash_and_restart import RESTART_SECONDS, Execution
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
 from effactor_interpreters.testing.crash_sweep.points import PointCounter
 from effactor_interpreters.testing.crash_sweep.sender import Sender

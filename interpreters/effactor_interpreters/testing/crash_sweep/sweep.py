@@ -53,7 +53,7 @@ from effactor_interpreters.simulation.stepping.simulated_world import SimulatedW
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.client_execution import ClientExecution
 from effactor_interpreters.testing.crash_sweep.client_search import ClientSearch
-from effactor_interpreters.testing.crash_sweep.execution import Execution
+from effactor_interpreters.testing.crash_sweep.crash_and_restart import Execution
 from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
 from effactor_interpreters.testing.crash_sweep.processes import Process, collect_remains
 from effactor_interpreters.testing.crash_sweep.program_execution import ProgramExecution
