@@ -29,7 +29,6 @@ from effactor import (
     free_ask,
     free_call,
     free_signal,
-    free_sleep,
     gather,
     program,
     race,
@@ -139,7 +138,7 @@ def unlucky() -> Do[None, Any]:
     yield from free_call(charge).refine(ConnectionError).retry(2).attempt()
     yield from free_ask(virtual(Book, "of ada"), Knock()).attempt()
     yield from free_call(hang).timeout(0.5).attempt()
-    yield from race(free_call(asyncio.sleep, 1000), free_sleep(0.5))
+    yield from race(free_call(asyncio.sleep, 1000), free_signal("win"))
     yield from free_signal("go")
 
 
@@ -149,6 +148,9 @@ async def test_errors_and_timeouts_are_failures_and_a_lost_race_is_none(engine: 
     meters = Meters()
     async with measured(engine, meters.provider, unlucky) as durable:
         await durable.start(unlucky(), id="r")
+        # Only a step that has begun is counted, and a busy engine may take long to begin it.
+        await until(lambda: "s sleep" in meters.values("step.age"))
+        await durable.signal("r", "win")
         await waits(durable, "r", "signal 'go'")
         failures = {"s charge ConnectionError": 3, "s ask Knock BusyError": 1, "s hang Timeout": 1}
         await meters.until("step.failures", failures)
