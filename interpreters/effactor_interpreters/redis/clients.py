@@ -98,7 +98,7 @@ class Client:
 
     def __init__(self, system: System, name: str, server: Server) -> None:
         self.server: Final = server
-        self.has_reached_server = False
+        self.has_reached_server: bool = False
         self._system = system
         self._name = name
         self._unsent: dict[str, deque[_Unsent]] = {}  # by key; a task stores each queue

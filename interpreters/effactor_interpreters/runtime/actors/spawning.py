@@ -103,6 +103,7 @@ def create(
         raise NameTaken(f"/{system.name}{prefix}/{name}")
 
     variables = system.new_context()
+    actor: Actor[Any]
     if how is DEFAULT and pool is None and check is None and _is_simple_class(factory):
         # A shortcut past the checks and options below, which are a quarter of such a spawn.
         actor = variables.run(factory)
