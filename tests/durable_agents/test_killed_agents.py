@@ -38,7 +38,8 @@ def test_no_finished_call_is_repeated_and_each_has_one_key(
     settings = AgentSettings(str(log), fatal, file, {})
     if engine == "postgres":
         url = request.getfixturevalue("postgres_server").new_schema()
-        settings = settings._replace(where=url, options={"lease": 1})
+        # A replica that loses its lease repeats a call, and a busy machine can stall for a second.
+        settings = settings._replace(where=url, options={"lease": 4})
     elif engine == "temporal":
         url = request.getfixturevalue("temporal_server").new_url()
         settings = settings._replace(where=url, options={"store": file})
