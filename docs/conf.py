@@ -106,7 +106,7 @@ _private = [
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
     *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
-    *("TopicLike", "SubscriptionLike", "FlowLike", "HostPlacement", "Placement"),
+    *("TopicLike", "SubscriptionLike", "FlowLike", "Placement"),
     *("CoordinationHandle", "HandledMessage", "HandlerEntry", "ProgramNode"),
     *(
         "MessageMetadata",

@@ -22,9 +22,8 @@ from typing_extensions import override
 from effactor._arguments import Duration
 from effactor._quoting import quoted
 from effactor_interpreters.hosts import host_main
-from effactor_interpreters.hosts.placed_actors import HostPlacement
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
-from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
+from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, Placement, RunningHost
 from effactor_interpreters.runtime.state.system import System
 
 _MAIN: Final = (
@@ -72,11 +71,14 @@ class ProcessHosts(Hosts):
         self._env = {} if env is None else _checked_env(env)
 
     @override
-    def placement(self, system: System) -> HostPlacement:
+    def placement(self, system: System) -> Placement:
         """Make what places the actors of a system on such hosts.
 
         :meta private:
         """
+        # Not at the top: it needs an extra, and the name of this class must load without one.
+        from effactor_interpreters.hosts.placed_actors import HostPlacement
+
         return HostPlacement(system, self)
 
     @override

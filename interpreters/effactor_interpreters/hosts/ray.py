@@ -26,8 +26,13 @@ from typing import Any, Final, NamedTuple, TypeAlias, final
 from typing_extensions import override
 
 from effactor._arguments import Duration, imported, in_seconds
-from effactor_interpreters.hosts.placed_actors import HostPlacement
-from effactor_interpreters.runtime.state.hosts import Buffer, Hosts, LinkPacket, RunningHost
+from effactor_interpreters.runtime.state.hosts import (
+    Buffer,
+    Hosts,
+    LinkPacket,
+    Placement,
+    RunningHost,
+)
 from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, pieces_of, view_of
 from effactor_interpreters.runtime.state.system import System
 
@@ -222,11 +227,14 @@ class RayHosts(Hosts):
         self._class = self._ray.remote(**self._options, max_restarts=0)(EffactorHost)
 
     @override
-    def placement(self, system: System) -> HostPlacement:
+    def placement(self, system: System) -> Placement:
         """Make what places the actors of a system on such hosts.
 
         :meta private:
         """
+        # Not at the top: it needs an extra, and the name of this class must load without one.
+        from effactor_interpreters.hosts.placed_actors import HostPlacement
+
         return HostPlacement(system, self)
 
     @override
