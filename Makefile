@@ -152,7 +152,7 @@ demo-tickets: venv ## send 2,000 requests to the ticket service, and kill it in 
 	@python docs/examples/tickets/demo_kill.py
 
 demo-redis: venv redis-server ## run the shop as processes over Redis, and kill one of them
-	@$(INSTALL) -e ".[cli,redis]"
+	@$(INSTALL) -e ".[cli,redis,yaml]"
 	@python docs/examples/checkout/demo_redis.py payment
 
 demo-kafka: venv kafka ## run the bank as two workers over Kafka, and kill one of them
