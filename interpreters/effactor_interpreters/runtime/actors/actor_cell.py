@@ -101,7 +101,7 @@ class ActorCell(Cell):
         """Begin; *variables* is the context in which the actor was constructed."""
         if variables is None:
             variables = system.new_context()
-        Cell.__init__(self, system, parent, variables)  # each `super()` would add 3 % to a spawn
+        Cell.__init__(self, system, parent, variables)  # `super()` is slower, and spawns are many
         self.ref: ActorRef[Any] = ActorRef(path, system.incarnation, self)
         self.adopt(actor)
 

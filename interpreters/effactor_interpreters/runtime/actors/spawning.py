@@ -105,7 +105,8 @@ def create(
     variables = system.new_context()
     actor: Actor[Any]
     if how is DEFAULT and pool is None and check is None and _is_simple_class(factory):
-        # A shortcut past the checks and options below, which are a quarter of such a spawn.
+        # A shortcut past the checks and options below, which are an eighth of the bytecodes of
+        # such a spawn with its stop.
         actor = variables.run(factory)
         # This is read after the constructor, which may subscribe to the system's events.
         if not (system.traced or system.observed):

@@ -190,7 +190,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             driver.reset()  # an earlier handler's timeout or cancellation is not this one's
         item = inbox.popleft()
         reply = None
-        # The handler is looked up first, so that a bare tell pays for nothing else.
+        # The handler is looked up first, so that a bare tell is not unpacked.
         handler = cell.behavior.every.get(type(item))
         if handler is None or type(item) is MessageEnvelope:
             item, reply = unpack_item(item)
