@@ -13,7 +13,6 @@ from typing_extensions import override
 from effactor.errors import Undecodable
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.events import (
-    BEGIN_ANEW,
     PERMIT_SIGNAL,
     SUCCEEDED,
     JournalEvent,
@@ -38,8 +37,10 @@ class JournalLine(NamedTuple):
 def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
     """Describe an event of the journal."""
     what = event.key if event.kind == "end" else event.what
-    # The text of a start or restart already contains its arguments.
-    body = "" if event.kind in {"start", "restart"} else event.body
+    if event.is_resumed_step:
+        what += ", set aside by resume"
+    # The text of a start already contains its arguments.
+    body = "" if event.kind == "start" else event.body
     value = _value(event.key, body)
     if step_name.startswith(TAKE_PERMIT) and event.detail == SUCCEEDED:
         with suppress(Undecodable):  # a damaged journal is shown, too
@@ -48,10 +49,8 @@ def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
 
 
 def _value(key: str, body: str) -> str:
-    """Show the value of an event or item. That of a permit's signal is a time, or `BEGIN_ANEW`."""
+    """Show the value of an event or item. That of a permit's signal is a time."""
     if key.startswith(PERMIT_SIGNAL):
-        if body == BEGIN_ANEW:
-            return "lost by the restart"
         with suppress(ValueError):
             return _permit_text(float(body))
     return shown(body) if body else ""

@@ -24,8 +24,8 @@ from effactor_interpreters.storage.urls import is_url
 
 _TOOLS_OF_TEMPORAL: Final = (
     "runs on Temporal are workflows, and the id of a run is that of its workflow; use Temporal's "
-    'web page, or "temporal workflow list", "describe", "signal", "cancel" and "result"; for check '
-    "and restart, call these methods of Durable"
+    'web page, or "temporal workflow list", "describe", "signal", "cancel", "terminate" and '
+    '"result"; for check, resume and fail, call these methods of Durable'
 )
 
 

@@ -23,7 +23,7 @@ from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail,
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries import every
 from effactor.programs._runs import free_progress, free_run, free_start
-from effactor.programs._scopes import step_key
+from effactor.programs._scopes import step_attempt, step_key
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_signal
 from effactor.programs._time_random_log import (
@@ -105,6 +105,7 @@ __all__ = [
     "race",
     "scoped",
     "service",
+    "step_attempt",
     "step_key",
     "traverse",
     "zip_",

@@ -259,6 +259,18 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Refine(self, structure.exception_classes("refine", defects))
 
+    def or_defect(self) -> Program[A_co, Never, F_co]:
+        """Turn each failure into a defect: the opposite of `refine`, like `orDie` in ZIO.
+
+        A defect that nothing catches makes a durable run stuck. So `retry(...).or_defect()` waits
+        for an operator after a long outage, and `Durable.resume` repeats the last attempt.
+
+        Returns:
+            A program that raises the failures of this one. A failure that is no exception is
+            wrapped in `Failed`.
+        """
+        return OrDefect(self)
+
     def ensure(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
         """Always run *finalizer* when this program ends, exactly once.
 
@@ -547,6 +559,13 @@ class Refine(Program[A_co, E_co, F_co]):
 
     source: AnyProgram
     classes: tuple[type[BaseException], ...]
+
+
+@structure.slotted
+class OrDefect(Program[A_co, E_co, F_co]):
+    """Run *source*; its failures are defects."""
+
+    source: AnyProgram
 
 
 @structure.slotted

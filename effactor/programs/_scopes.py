@@ -67,6 +67,11 @@ class CheckpointRecords(Protocol):
         """Whether no more calls may begin."""
         ...
 
+    @property
+    def attempt(self) -> int:
+        """What `step_attempt` returns."""
+        ...
+
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
         ...
@@ -308,10 +313,10 @@ async def new_attempt() -> AsyncGenerator[None]:
 def step_key() -> str:
     """Return the idempotency key of the current step: pass it to a service that must act once.
 
-    Call it in a function of `free_call`, or in a handler. A step of a durable run that is performed
-    again after a crash has the same key. In a handler, the key is the id of the message: that of
-    the step which has sent it, or that of `SendOptions(id=...)`. Each `checkpoint` has a key of its
-    own. Tasks and `asyncio.to_thread` inherit the key; actors do not.
+    Call it in a function of `free_call`, or in a handler. A step of a durable run keeps its key
+    until it has returned: after a crash, a `resume` or a `retry`. In a handler, the key is the id
+    of the message: that of the step which has sent it, or that of `SendOptions(id=...)`. Each
+    `checkpoint` has a key of its own. Tasks and `asyncio.to_thread` inherit the key; actors do not.
 
     Returns:
         The key. Outside of a durable run, and for a message without an id, each call returns a new
@@ -327,3 +332,27 @@ def step_key() -> str:
             "function of free_call, or write yield from free_call(step_key) or free_uuid()"
         )
     return os.urandom(16).hex() if scope is None else scope.key
+
+
+def step_attempt() -> int:
+    """Return which attempt of the current step this is, from 1.
+
+    Each `retry` and each `resume` that repeats a step with its key counts. A repetition after a
+    crash does not. For a service that would repeat a stored error for the same key, write
+    `f"{step_key()}/{step_attempt()}"`. That service then acts twice if an answer is lost.
+
+    Returns:
+        The number. Outside of a durable run it is 1.
+
+    Raises:
+        RuntimeError: In the body of a durable program, which runs again at each replay.
+    """
+    scope = current_scope.get()
+    if scope is PROGRAM_BODY:
+        raise RuntimeError(
+            "step_attempt: the body of a durable program is no step; call it in a function of "
+            "free_call"
+        )
+    if scope is None or scope.work.records is None:
+        return 1
+    return scope.work.records.attempt

@@ -6,8 +6,10 @@
   replay with the journal. `signal_values` makes signals fit their declared types.
 - `run_programs` builds child runs and limits from `run_steps`, which each engine performs itself.
   `permits` keeps the limits in a database.
-- `performer` performs one step in an actor system, `restarts` repairs a failed run, and `checking`
-  replays the unfinished runs before a deployment.
+- `uncaught` holds back the exceptions that a program does not catch, with a copy of the run from
+  its `past_events`. `held_exceptions` has what is stored of one, and the answers of an operator.
+- `performer` performs one step in an actor system, and `attempts` keeps its key under a `retry`.
+  `checking` replays the unfinished runs before a deployment.
 - `metrics` counts what this process does with runs, and `system_runs` reads the gauges of all
   processes. `traces` links the spans of runs, signals and children.
 - `pages` shows runs in a browser and in a notebook.

@@ -3,19 +3,34 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, final
 
 from effactor.errors import RunStuck, Undecodable
 from effactor_interpreters.durable.engine import check_open_steps, take_turns
+from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Engine, Environment, RunSnapshot
 
 
+@final
+class CheckedRuns(dict[str, RunStuck]):
+    """The error of each run that the code does not fit, by its id.
+
+    Attributes:
+        raised: Apart from these, the errors of the runs that this code leaves stuck at an
+            exception. They are no reason against a deployment: it may bring their repair.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.raised: dict[str, RunStuck] = {}
+
+
 async def check_runs(
     engine: Engine, environment: Environment, *, checks_steps: bool
-) -> dict[str, RunStuck]:
+) -> CheckedRuns:
     """Return the error of each unfinished run that would be stuck, by its id.
 
     Args:
@@ -23,12 +38,14 @@ async def check_runs(
         environment: The code.
         checks_steps: Whether *environment* has all classes of actors, and all handlers.
     """
-    errors: dict[str, RunStuck] = {}
+    errors = CheckedRuns()
     for run in await engine.unfinished_ids():
         try:
             snapshot = await engine.snapshot(run)
             if snapshot is not None:
                 await _check_run(run, snapshot, environment, checks_steps=checks_steps)
+        except RunRaised as raised:
+            errors.raised[run] = raised.for_caller(environment.programs.values)
         except RunStuck as error:
             errors[run] = error
         except LookupError:

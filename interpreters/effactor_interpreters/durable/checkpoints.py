@@ -96,9 +96,9 @@ class StepCheckpoints:
         self._called: set[str] = set()  # those of them that it has not skipped
 
     @property
-    def has_any(self) -> bool:
-        """Whether a checkpoint of the step is known to be stored."""
-        return any(self._stored.values())
+    def attempt(self) -> int:
+        """Which attempt of the step this is, from 1."""
+        return self._step.attempt
 
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
 
@@ -21,7 +21,8 @@ from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.performer import Performer
+    from effactor_interpreters.durable.held_exceptions import HeldException, Repair, RunRaised
+    from effactor_interpreters.durable.performer import Performer, StepOutcome
     from effactor_interpreters.durable.permits import LimitWaits
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.state_machine import Machine
@@ -42,15 +43,21 @@ class RunStatus:
         id: The id of the run.
         program: The call that started it, as text.
         state: "running" also while no process performs runs; "stuck"; or how it has ended:
-            "succeeded", "failed" (a failure or a defect) or "cancelled".
+            "succeeded", "failed" or "cancelled" (also by `terminate`).
         started: The time of its start.
         changed: The time of its last event.
         waits: What it waits for, as texts; at most 20.
-        reason: Why it is stuck or has failed; otherwise empty.
+        reason: Why it is stuck, has failed or was terminated; otherwise empty.
         progress: The value of its latest `free_progress`, or None. If this process lacks a class
             of that value, it is a text.
         unread_signals: The names of the signals that it has got and not read; at most 20. A name
             that stays here is often misspelled.
+        traceback: If it is stuck at an exception, the traceback of that. Otherwise this field and
+            the following ones are empty.
+        step: The step that has raised the exception; empty if the program's own code has.
+        step_key: The idempotency key of that step, with which `resume` performs it again.
+        limits: The name of the `Limit` of each permit that it holds, or is in line for.
+        children: The ids of the child runs for which it waits; at most 20.
     """
 
     id: str
@@ -62,6 +69,25 @@ class RunStatus:
     reason: str
     progress: StoredValue = None
     unread_signals: tuple[str, ...] = ()
+    traceback: str = ""
+    step: str = ""
+    step_key: str = ""
+    limits: tuple[str, ...] = ()
+    children: tuple[str, ...] = ()
+
+
+def with_exception(status: RunStatus, held: HeldException) -> RunStatus:
+    """Return the status of a run that is stuck at an exception."""
+    return replace(
+        status,
+        state="stuck",
+        reason=held.reason,
+        traceback=held.traceback,
+        step=held.step,
+        step_key=held.key,
+        limits=tuple(held.limits),
+        children=tuple(held.children),
+    )
 
 
 class RunFilter(NamedTuple):
@@ -76,13 +102,23 @@ class RunFilter(NamedTuple):
 
 
 class RunObserver(Protocol):
-    """Learns what the runs on SQL do, as the crash sweep needs to. It may only delay steps."""
+    """Learns what the runs on SQL do, and disturbs them, as the crash sweep needs to."""
 
     def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Learn of an event that is not stored yet, with the program's reaction to it."""
 
     async def before_step(self, run: str, step: DurableStep) -> None:
         """Learn that a step is to start; it waits for this call."""
+
+    async def after_step(
+        self, machine: Machine, step: DurableStep, outcome: StepOutcome
+    ) -> StepOutcome:
+        """Return the outcome that the program is to get for a step that was performed."""
+        ...
+
+    def answers_fail(self, raised: RunRaised) -> bool:
+        """Tell whether to raise an exception at once, at which a run would be stuck."""
+        ...
 
 
 class Environment(NamedTuple):
@@ -161,8 +197,8 @@ class Engine(Protocol):
         """Wait for the encoded exit of a run; raise `RunStuck` or `RunSuspended`."""
         ...
 
-    async def restart(self, run: str, at: int | None, store: Store | None) -> None:
-        """Continue a failed run, as `plan_restart` says; raise `ValueError` for any other."""
+    async def repair(self, run: str, repair: Repair) -> None:
+        """Resume or fail a stuck run; raise the `ValueError` of `refusal_of` for any other."""
 
     async def signal(
         self, run: str, name: str, body: str, key: str | None = None, link: str = ""
@@ -177,8 +213,8 @@ class Engine(Protocol):
         """Store a cancellation; return False if the run has ended."""
         ...
 
-    async def abandon(self, run: str) -> bool:
-        """End a run as cancelled, without its finalizers, if it is stuck; return whether it was."""
+    async def terminate(self, run: str) -> bool:
+        """End a run as cancelled, without its finalizers; return False if it has ended."""
         ...
 
     async def status(self, run: str) -> RunStatus:
@@ -199,6 +235,10 @@ class Engine(Protocol):
 
     async def limit_waits(self) -> LimitWaits:
         """Say how many wait for the permit of a limit, and for how long."""
+        ...
+
+    async def stuck_permits(self) -> int:
+        """Count the permits that stuck runs hold."""
         ...
 
     async def unfinished_ids(self) -> list[str]:
@@ -254,16 +294,6 @@ def not_open(where: str) -> RuntimeError:
         f'{where}: this Durable is not open; call it inside of "async with ActorSystem() as '
         'system, Durable(system, ...) as durable"'
     )
-
-
-def not_failed(run: str, state: State) -> ValueError:
-    """Make the error for the restart of a run that has not failed."""
-    ways_out = {
-        "running": "wait for its end",
-        "stuck": "it continues by itself in a process whose code fits",
-    }
-    way_out = ways_out.get(state, "start a run with another id")
-    return ValueError(f"restart: the run {quoted(run)} has not failed, it is {state}; {way_out}")
 
 
 def report_failure(machine: Machine, *, is_awaited: bool) -> None:

@@ -13,23 +13,20 @@ from typing import Final, Literal, NamedTuple, Self, final
 from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.values import from_json
 
-EventKind = Literal[
-    "start", "step", "timer", "timeout", "signal", "set aside", "cancel", "restart", "end"
-]
+EventKind = Literal["start", "step", "timer", "timeout", "signal", "set aside", "cancel", "end"]
 EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
 
 # The `detail` of the event of a step.
 SUCCEEDED: Final = "succeeded"
 FAILED: Final = "failed"
-PARTLY_DONE: Final = "partly done"  # it has failed after some of its checkpoints
-UNANSWERED: Final = "unanswered"  # an ask that has failed, but may have had its effect
+# How it begins once an operator has set the event aside. When that is settled, the time follows.
+RESUMED: Final = "resumed"
 
 # How the names of the reserved signals, and of the steps of a limit, begin; see `run_steps`.
 EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
 PERMIT_SIGNAL: Final = f"{RESERVED_PREFIX}permit\t"
 PERMIT_STEP: Final = "permit: "
 CHILD_VERB: Final = "run"  # the first word in the name of a step that starts a child
-BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticket is gone
 CRON: Final = "cron"  # the argument of the sleep of a `free_cron`: its expression and zone
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
@@ -43,19 +40,19 @@ class JournalEvent(NamedTuple):
         number: Its index in the journal; the start has 0.
         at: When the program saw it, in seconds since 1970.
         kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
-            is a signal of a foreign sender that could not be decoded.
+            is the exception of a step that an operator has resumed, or else a signal of a foreign
+            sender that could not be decoded.
         key: The position of the step, timer or timeout; the name of the program or signal; or the
             state in which the run has ended.
         what: A text for readers.
         body: The encoded call, value or exit.
-        detail: For a step, `SUCCEEDED`, `FAILED`, `PARTLY_DONE` or `UNANSWERED`; for the exit of a
-            child, one of the first two; for a timeout, its `TimeoutRank`; for a restart, the new
-            seed; for the end of a failed run, its `FailurePoint`; for a start or a user's signal,
-            what `traces` stores.
+        detail: For a step, and the exit of a child, `SUCCEEDED` or `FAILED`; for a step that is set
+            aside, `RESUMED`; for a timeout, its `TimeoutRank`; for a start or a user's signal, what
+            `traces` stores.
         reaction: The encoded `Reaction`.
         is_settled: Whether *reaction* is complete. It is not for an event that no program has got
-            past yet: the start, an event at which the run got stuck, or one that a restart has
-            reopened. Any code may add to such a reaction, and then it is stored again.
+            past yet: the start, or an event at which the run got stuck. Any code may add to such a
+            reaction, and then it is stored again.
     """
 
     number: int
@@ -67,6 +64,11 @@ class JournalEvent(NamedTuple):
     detail: str = ""
     reaction: str = "{}"
     is_settled: bool = False
+
+    @property
+    def is_resumed_step(self) -> bool:
+        """Whether it is the exception of a step that is performed again."""
+        return self.kind == "set aside" and self.detail.startswith(RESUMED)
 
 
 class JournalEntry(NamedTuple):
@@ -81,7 +83,8 @@ class JournalEntry(NamedTuple):
         arguments: For readers: the text of each argument of a step, by its parameter's name.
         branch: In the first entry of a branch, the digest of the call that the branch is.
         concurrency: The limit of a group, if it has one.
-        seed: The part of a step's key that a restart has changed; empty for the run's first seed.
+        repeats: If a `retry` repeats a step that has not returned, the position in its key.
+        earlier_attempts: How often that step was attempted before.
     """
 
     position: str
@@ -92,7 +95,8 @@ class JournalEntry(NamedTuple):
     arguments: dict[str, str] | None = None
     branch: str = ""
     concurrency: int | None = None
-    seed: str = ""
+    repeats: str = ""
+    earlier_attempts: int = 0
 
 
 @final
@@ -109,7 +113,9 @@ class Reaction:
             signal, if that is another one.
         set_aside: For the number of each signal that did not fit the type of its wait, the reason.
         patches: The names for which `free_patched` has first answered True.
-        seeds: For the draws directly before a position, the seed that a restart has given them.
+        raises: Whether an operator has let the exceptions that nothing catches unwind the program.
+        interrupts: Whether a cancellation replaces such an exception.
+        retries: The positions at which an operator has granted a `retry` one more attempt.
         has_ended: Whether the program has ended.
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
@@ -121,7 +127,9 @@ class Reaction:
     converted: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
-    seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    raises: bool = False
+    interrupts: bool = False
+    retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
 
@@ -134,7 +142,9 @@ class Reaction:
             "converted": self.converted,
             "set_aside": self.set_aside,
             "patches": self.patches,
-            "seeds": self.seeds,
+            "raises": self.raises,
+            "interrupts": self.interrupts,
+            "retries": self.retries,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
         }
@@ -167,18 +177,6 @@ class TimeoutRank(NamedTuple):
     rank: int
     total: int
     seconds: float
-
-
-class FailurePoint(NamedTuple):
-    """Where the failure of a run came from, and so where `restart` continues.
-
-    Attributes:
-        number: The event: the outcome of the failed step, or the timeout that has fired.
-        is_in_body: Whether the program's own code has failed instead, after that event.
-    """
-
-    number: int
-    is_in_body: bool
 
 
 class RunWait(NamedTuple):

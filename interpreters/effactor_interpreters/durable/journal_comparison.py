@@ -75,7 +75,7 @@ class ReactionRecorder:
         """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
         self._event = event
         self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
-        self.found = Reaction(seeds=self.stored.seeds)
+        self.found = Reaction(raises=self.stored.raises, interrupts=self.stored.interrupts)
 
     def forget_journal(self) -> None:
         """Free the memory of the journal after the replay: a run may wait for weeks."""

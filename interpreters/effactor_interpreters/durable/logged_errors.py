@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from traceback import format_exception
 from typing import Final
 
 from effactor._declared import declared_fields
 from effactor._quoting import class_of, error_text, text_of
 
 _MAX_DEPTH: Final = 10
+_LONGEST_TRACEBACK: Final = 10_000  # characters
 
 
 def without_secrets(error: BaseException) -> BaseException:
@@ -18,6 +20,15 @@ def without_secrets(error: BaseException) -> BaseException:
     if _shows_secret(error, _MAX_DEPTH):
         return _substitute(error, _MAX_DEPTH)
     return error
+
+
+def traceback_of(error: BaseException) -> str:
+    """Write the traceback of an exception, as `without_secrets` has it; of a long one, the ends."""
+    text = "".join(format_exception(without_secrets(error))).rstrip()
+    if len(text) <= _LONGEST_TRACEBACK:
+        return text
+    half = _LONGEST_TRACEBACK // 2
+    return f"{text[:half]}\n...\n{text[-half:]}"
 
 
 def _parts(error: BaseException) -> list[BaseException]:

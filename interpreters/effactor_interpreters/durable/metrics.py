@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 _STARTED: Final = "effactor.runs.started"
 _ENDED: Final = "effactor.runs.ended"
+_STUCK: Final = "effactor.runs.stuck"
 _TAKEOVERS: Final = "effactor.runs.takeovers"
 _STEP_DURATION: Final = "effactor.step.duration"
 _STEP_FAILURES: Final = "effactor.step.failures"
@@ -103,6 +104,7 @@ class RunMetrics(Part):
     def measured(self) -> None:
         for program in self._programs:
             self._count(_STARTED, 0, {_PROGRAM: program})
+            self._count(_STUCK, 0, {_PROGRAM: program})
             for state in _ENDINGS:
                 self._count(_ENDED, 0, {_PROGRAM: program, _OUTCOME: state})
         self._count(_TAKEOVERS, 0, {})
@@ -114,6 +116,10 @@ class RunMetrics(Part):
     def run_ended(self, program: str, state: str) -> None:
         """Count a run whose program has ended in this state."""
         self._count(_ENDED, 1, {_PROGRAM: program, _OUTCOME: state})
+
+    def run_stuck(self, program: str) -> None:
+        """Count a run that has stopped at an exception."""
+        self._count(_STUCK, 1, {_PROGRAM: program})
 
     def taken_over(self) -> None:
         """Count a run, or on Temporal a step, whose process has crashed or was cut off."""
@@ -128,7 +134,7 @@ class RunMetrics(Part):
         if instruments is None:
             yield MeasuredStep("", 0.0)
             return
-        step = MeasuredStep(_function_of(operation), self._system.time())
+        step = MeasuredStep(function_of(operation), self._system.time())
         self._in_flight[step] = None
         try:
             yield step
@@ -150,7 +156,7 @@ class RunMetrics(Part):
 
     def step_timed_out(self, operation: object) -> None:
         """Count a step that a timeout has interrupted. The loser of a race is no failure."""
-        self._count_failure(_function_of(operation), "Timeout")
+        self._count_failure(function_of(operation), "Timeout")
 
     def _count_failure(self, function: str, error_type: str) -> None:
         self._count(_STEP_FAILURES, 1, {_FUNCTION: function, "error.type": error_type})
@@ -168,7 +174,7 @@ class RunMetrics(Part):
         ]
 
 
-def _function_of(operation: Any) -> str:
+def function_of(operation: Any) -> str:
     """Name a step by its function, as "charge_card", or by a class, as "ask Charge"."""
     kind = class_of(operation)
     if kind is Call:

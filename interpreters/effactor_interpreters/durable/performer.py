@@ -17,6 +17,7 @@ from effactor.actors._ref import Ask, Tell, binding_of
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._virtual import ROOT, Address
 from effactor.errors import (
+    Failed,
     HandlerFailed,
     MailboxFull,
     RunSuspended,
@@ -34,16 +35,16 @@ from effactor.programs._scopes import KeyedWork, KeyScope
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.metrics import run_metrics_of
-from effactor_interpreters.durable.restarts import causes_of
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.durable.traces import continued_with_links
 from effactor_interpreters.fibers.context_variables import using
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
+from effactor_interpreters.runtime.persistence.object_state import is_of_load_state
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
@@ -64,12 +65,12 @@ class StepOutcome(NamedTuple):
         body: The encoded exit.
         error: The exception itself, if the step has raised one in this process. Only its traceback
             is used, which cannot be stored.
-        is_partly_done: Whether it has failed, and has stored checkpoints.
+        traceback: That traceback as a text, if the step has raised in another process.
     """
 
     body: str
     error: BaseException | None = None
-    is_partly_done: bool = False
+    traceback: str = ""
 
 
 @final
@@ -156,10 +157,7 @@ class Performer:
             body = self._values.dumps_exit(outcome)
         except Unencodable as refusal:
             raise OutcomeUnstorable.of(f"the step `{step.text}`", refusal) from None
-        is_partly_done = checkpoints.has_any and not isinstance(outcome, Succeeded)
-        return StepOutcome(
-            body, error if isinstance(error, BaseException) else None, is_partly_done
-        )
+        return StepOutcome(body, error if isinstance(error, BaseException) else None)
 
     def _raise_if_no_outcome(self, step: DurableStep, error: object) -> None:
         """Raise for an error that is a fault of the deployment, and says nothing about the step."""
@@ -174,6 +172,12 @@ class Performer:
             raise StepStuck(str(cause))  # the state or the reply of a persistent actor
         if isinstance(cause, StoreFailed):
             raise cause
+        for link in causes_of(error):
+            if is_of_load_state(link):
+                raise StepStuck(
+                    f"the load_state of a persistent actor has raised {error_text(link)}; the run "
+                    "continues in a process whose code can load that state"
+                )
 
     def _lacks_actor_class(self, operation: Any) -> bool:
         if class_of(operation) not in {Ask, Tell} or not operation.ref.path.startswith(ROOT):
@@ -244,8 +248,8 @@ def _with_id(options: SendOptions | None, key: str) -> SendOptions:
 
 
 def _outcome_of_tell(step: DurableStep, error: object) -> Exit[None, Any]:
-    """Return the outcome of a tell: as elsewhere, only a full mailbox is an error of the sender."""
-    if isinstance(error, MailboxFull):
+    """Return the outcome of a tell. The machine holds the exception of its handler back."""
+    if isinstance(error, MailboxFull | HandlerFailed):
         return Died(error)
     if error is not None:
         text = "the message of the step %s, `%s`, was not handled: %s"
@@ -277,3 +281,19 @@ def with_traceback_of(original: BaseException | None, decoded: Any) -> Any:
 
 def _cause_of(error: BaseException) -> BaseException | None:
     return error.cause if isinstance(error, HandlerFailed) else error.__cause__
+
+
+def causes_of(error: object) -> Iterator[object]:
+    """Yield an error, and then each that has led to it."""
+    for _ in range(_LONGEST_CHAIN):
+        yield error
+        if isinstance(error, Failed):
+            error = error.error
+        elif isinstance(error, HandlerFailed):
+            error = error.cause
+        elif isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+        elif isinstance(error, BaseException) and (error.__cause__ or error.__context__):
+            error = error.__cause__ or error.__context__
+        else:
+            return

@@ -17,14 +17,16 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor._quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
+from effactor_interpreters.durable.attempts import RetriedCalls
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.errors import Timeout
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind, JournalEntry
+    from effactor_interpreters.fibers.durable_branches import ErrorJudge
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 PAUSE: Final = "~"
@@ -39,6 +41,11 @@ _PATH_DIGEST_BYTES: Final = 10
 class BranchOwner(Protocol):
     """The run of a branch."""
 
+    @property
+    def judge(self) -> ErrorJudge:
+        """Decides whether its errors may unwind it."""
+        ...
+
     def begin_branches(
         self, branch: NumberedBranch, kind: EntryKind, name: str, concurrency: int | None
     ) -> JournalEntry:
@@ -46,16 +53,10 @@ class BranchOwner(Protocol):
         ...
 
     def begin_timeout(
-        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
+        self, branch: NumberedBranch, limited: Fiber, seconds: float, expire: Callable[[], None]
     ) -> TimerHandle:
         """Begin a timeout."""
         ...
-
-    def raised(self, error: BaseException) -> None:
-        """Learn that the program's own code has raised an exception."""
-
-    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
-        """Learn of the error of a timeout that has fired."""
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that a fork was interrupted before its first turn."""
@@ -63,13 +64,23 @@ class BranchOwner(Protocol):
 
 @final
 class NumberedBranch:
-    """A branch of a run, and how far it has come."""
+    """A branch of a run, and how far it has come.
 
-    __slots__ = ("_marks", "_number", "_owner", "_path", "_program")
+    Attributes:
+        retry: The innermost one that it is in, also by a branch around it; or None.
+    """
+
+    __slots__ = ("_last_retry", "_marks", "_number", "_owner", "_path", "_program", "retry")
 
     def __init__(
-        self, owner: BranchOwner, path: str = "", program: Program[Any, Any, Any] | None = None
+        self,
+        owner: BranchOwner,
+        path: str = "",
+        program: Program[Any, Any, Any] | None = None,
+        retry: RetriedCalls | None = None,
     ) -> None:
+        self.retry: RetriedCalls | None = retry
+        self._last_retry: RetriedCalls | None = None  # whose attempt has ended last
         self._owner = owner
         self._path = path
         self._program = program  # until `take_call`
@@ -102,27 +113,41 @@ class NumberedBranch:
 
     # ------------------------------------------------------------ what the engine reports
 
+    @property
+    def judge(self) -> ErrorJudge:
+        """That of its run."""
+        return self._owner.judge
+
     def group(self, name: str, concurrency: int | None) -> DurableGroup:
         """Begin a group of branches."""
         entry = self._owner.begin_branches(self, "group", name, concurrency)
-        return DurableGroup(entry.concurrency, partial(_child, self._owner, entry.position))
+        return DurableGroup(entry.concurrency, partial(self._child, entry.position))
 
     def fork(self, program: Program[Any, Any, Any]) -> NumberedBranch:
         """Begin a fork, and return its branch."""
         path = self._owner.begin_branches(self, "fork", "fork", None).position
-        return _child(self._owner, path, 0, program)
+        return self._child(path, 0, program)
 
-    def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
+    def _child(self, parent: str, index: int, program: Program[Any, Any, Any]) -> NumberedBranch:
+        if len(parent) > _LONGEST_PATH:
+            parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
+        return NumberedBranch(self._owner, f"{parent}.{index}.", program, self.retry)
+
+    def timeout(self, limited: Fiber, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         """Begin a timeout."""
-        return self._owner.begin_timeout(self, seconds, expire)
+        return self._owner.begin_timeout(self, limited, seconds, expire)
 
-    def raised(self, error: BaseException) -> None:
-        """Learn that the program's own code has raised an exception."""
-        self._owner.raised(error)
+    def begin_attempt(self, *, is_first: bool) -> None:
+        """Begin an attempt of a new `retry`, or else of the one whose attempt has ended last."""
+        self.retry = RetriedCalls(self.retry) if is_first else self._last_retry
+        assert self.retry is not None
+        self.retry.begin_attempt()
 
-    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
-        """Learn of the error of a timeout that has fired."""
-        self._owner.timed_out(error, timer)
+    def end_attempt(self) -> None:
+        """End the innermost attempt."""
+        assert self.retry is not None
+        self._last_retry = self.retry
+        self.retry = self.retry.outer
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that this fork was interrupted before its first turn."""
@@ -139,14 +164,6 @@ def comes_before(first: str, second: str) -> bool:
             is_index_of_branch = depth % 2 == 1
             return not is_index_of_branch and int(one) < int(other)
     return False
-
-
-def _child(
-    owner: BranchOwner, parent: str, index: int, program: Program[Any, Any, Any]
-) -> NumberedBranch:
-    if len(parent) > _LONGEST_PATH:
-        parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
-    return NumberedBranch(owner, f"{parent}.{index}.", program)
 
 
 def _call_in(program: Any) -> object | None:

@@ -20,8 +20,10 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._quoting import class_of, quoted
-from effactor.actors._ref import Tell
-from effactor.errors import NoInterpreter, Unencodable
+from effactor.actors._ref import Ask, Tell
+from effactor.actors._sending import AskEphemeral
+from effactor.errors import AskFailed, NoInterpreter, Unencodable
+from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
@@ -35,10 +37,16 @@ from effactor_interpreters.durable.events import (
     RunWait,
 )
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.run_steps import RUN_STEPS, ReservedSignal
+from effactor_interpreters.durable.run_steps import (
+    RUN_STEPS,
+    ReservedSignal,
+    ReturnPermit,
+    TakePermit,
+)
 from effactor_interpreters.durable.signal_values import SignalValues, UnusableSignal
 from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
+from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import SET_ASIDE
 from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
@@ -47,15 +55,16 @@ from effactor_interpreters.storage.values import is_same_digest
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.errors import Timeout
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
+    from effactor_interpreters.durable.attempts import CallPlace
     from effactor_interpreters.durable.events import EntryKind
     from effactor_interpreters.durable.journal_comparison import ReactionRecorder
     from effactor_interpreters.durable.positions import NumberedBranch
     from effactor_interpreters.durable.traces import RunTrace
+    from effactor_interpreters.fibers.durable_branches import ErrorJudge
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.own_interpreters import Request
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.storage.values import Values
 
 _INSTEAD: Final = (
@@ -71,10 +80,17 @@ _FLOAT_BITS: Final = 53  # the precision of a float
 
 
 class _OpenRequest(NamedTuple):
-    """A step, or a wait for a signal, that has no outcome yet."""
+    """A step, or a wait for a signal, that has no outcome yet.
+
+    Attributes:
+        step: None for a wait.
+        place: That of a step inside of a `retry`.
+    """
 
     request: Request
     entry: JournalEntry
+    step: DurableStep | None = None
+    place: CallPlace | None = None
 
 
 class RequestOwner(Protocol):
@@ -102,12 +118,6 @@ class RequestOwner(Protocol):
     def refuse(self, reason: str) -> None:
         """Make the run stuck."""
 
-    def raised(self, error: BaseException) -> None:
-        """Learn that the program's own code has raised an exception."""
-
-    def timed_out(self, error: Timeout, number: int) -> None:
-        """Learn of the error of the timeout that has fired at the event of this number."""
-
     def step_cancelled(self, operation: object) -> None:
         """Learn that the program no longer waits for a step in flight."""
 
@@ -121,19 +131,22 @@ class Requests:
 
     Attributes:
         timers: The open timers.
-        first_seed: The seed of the run's start, which is in the keys of its steps.
-        restart_seed: That of the latest restart, if any; it is in the keys of new steps instead.
-        draw_seed: That of the start, and from each restart's event on, that of the restart.
+        judge: Decides whether the errors of the run may unwind it.
+        seed: That of the run's start. Draws and the keys of steps are made of it.
         progress: The encoded value of the latest `free_progress`, or None.
     """
 
     def __init__(
-        self, run: RequestOwner, recorder: ReactionRecorder, values: Values, trace: RunTrace | None
+        self,
+        run: RequestOwner,
+        recorder: ReactionRecorder,
+        judge: ErrorJudge,
+        values: Values,
+        trace: RunTrace | None,
     ) -> None:
         self.timers: Final = RunTimers()
-        self.first_seed: str = ""
-        self.restart_seed: str = ""
-        self.draw_seed: str = ""
+        self.judge: Final = judge
+        self.seed: str = ""
         self.progress: str | None = None
         self._run = run
         self._recorder = recorder
@@ -146,6 +159,7 @@ class Requests:
         self._signal_values = SignalValues(run.run, recorder, values)
         self._new_steps: dict[str, DurableStep] = {}
         self._cancelled_steps: list[str] = []
+        self._tickets: dict[str, str] = {}  # the name of the limit of each that is not returned
 
     # ------------------------------------------------------------ what is open
 
@@ -169,6 +183,27 @@ class Requests:
     def is_open_step(self, position: str) -> bool:
         """Tell whether the program waits for a step at this position."""
         return position in self._open and self._open[position].entry.kind == "step"
+
+    def step_at(self, position: str) -> DurableStep:
+        """Return an open step."""
+        step = self._open[position].step
+        assert step is not None
+        return step
+
+    def fiber_at(self, position: str) -> Fiber:
+        """Return the fiber that waits for an open step."""
+        fiber = self._open[position].request.fiber
+        assert fiber is not None
+        return fiber
+
+    def limits(self) -> list[str]:
+        """Name the limit of each permit that the run holds, or is in line for."""
+        return list(self._tickets.values())
+
+    def children(self) -> list[str]:
+        """List the ids of the child runs for which the program waits; at most 20."""
+        exits = (name for name in self._waiters if name.startswith(EXIT_SIGNAL))
+        return [name.removeprefix(EXIT_SIGNAL) for name in islice(exits, _LISTED_WAITS)]
 
     def operations(self) -> list[Any]:
         """List the operations of the open steps and waits."""
@@ -214,10 +249,39 @@ class Requests:
     def settle(self, position: str, outcome: Exit[Any, Any]) -> None:
         """Let the program continue with the outcome of an open step."""
         self._new_steps.pop(position, None)
-        request, entry = self._open.pop(position)
+        request, entry, step, place = self._open.pop(position)
+        assert step is not None
         if not self._run.is_quiet():
             self._report_changed_arguments(request.operation, entry)
+        if place is not None and _has_returned(step, outcome):
+            place.note_return()
+        if isinstance(outcome, Succeeded):
+            self._note_ticket(step)
         request.settle(outcome)
+
+    def _note_ticket(self, step: DurableStep) -> None:
+        if isinstance(step.operation, TakePermit):
+            self._tickets[step.key] = step.operation.limit_name
+        elif isinstance(step.operation, ReturnPermit):
+            self._tickets.pop(step.operation.ticket, None)
+
+    def repeat(self, position: str, now: float) -> None:
+        """Make the next attempt of an open step, and let its timeout begin anew."""
+        step = self.step_at(position)
+        step = step._replace(attempt=step.attempt + 1)
+        waiting = self._open[position]._replace(step=step)
+        self._open[position] = waiting
+        self._new_steps[position] = step
+        if waiting.place is not None:
+            waiting.place.attempts = step.attempt
+        self.extend_timeouts(self.fiber_at(position), now)
+
+    def extend_timeouts(self, fiber: Fiber, now: float) -> None:
+        """Let the innermost timeout around a fiber begin anew."""
+        around = list(outwards(fiber))
+        timeouts = [timer for timer in self.timers if timer.limited in around]
+        if timeouts:
+            self.timers.begin_anew(timeouts, now)
 
     def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
         """Log a change that a replay will not see. The effect has happened, so nothing stops."""
@@ -268,7 +332,8 @@ class Requests:
         """Take a request of the program: answer it, or let it wait for an event."""
         operation = request.operation
         kind = class_of(operation)
-        branch = cast("NumberedBranch", request.branch)
+        assert request.fiber is not None
+        branch = cast("NumberedBranch", request.fiber.branch)
         if kind in _ALL_STEPS:
             self._begin_step(request, branch)
         elif kind is operations.Sleep:
@@ -310,9 +375,7 @@ class Requests:
             request.answer()
 
     def _draw(self, branch: NumberedBranch, mark: str) -> int:
-        # A restart may have given the draws before this position a seed of their own.
-        seed = self._recorder.stored.seeds.get(branch.next_position, self.draw_seed)
-        return int.from_bytes(derived(seed, branch.take_marked(mark)))
+        return int.from_bytes(derived(self.seed, branch.take_marked(mark)))
 
     def _numbered(
         self, branch: NumberedBranch, kind: EntryKind, name: str, digest: str = "", text: str = ""
@@ -332,30 +395,40 @@ class Requests:
             request.die(Unencodable(request.describe(), f"{way_out}: {error.reason}"))
             return
 
+        place = None
+        if branch.retry is not None and class_of(operation) not in RUN_STEPS:
+            place = branch.retry.take_place(f"{identity.name} {digest}")
+
         def described(entry: JournalEntry) -> JournalEntry:
-            arguments = shown_arguments(operation)
-            seed = self.restart_seed[:_SEED_LENGTH_IN_KEY]
-            return entry._replace(text=request.describe(), arguments=arguments, seed=seed)
+            entry = entry._replace(text=request.describe(), arguments=shown_arguments(operation))
+            if place is None or not place.key_position:
+                return entry
+            return entry._replace(repeats=place.key_position, earlier_attempts=place.attempts)
 
         entry = self._numbered(branch, "step", identity.name, digest=digest)
+        # A stored entry decides about the key, so new code may add or remove a `retry`.
         entry = self._recorder.begin(entry, described)
         position = entry.position
-        key_seed = entry.seed or self.first_seed[:_SEED_LENGTH_IN_KEY]
-        key = f"{self._run.run}/{key_seed}/{position}"
+        key_position = entry.repeats or position
+        key = f"{self._run.run}/{self.seed[:_SEED_LENGTH_IN_KEY]}/{key_position}"
         trace = {} if self._trace is None else self._trace.of_step(position)
-        self._open[position] = _OpenRequest(request, entry)
-        self._new_steps[position] = DurableStep(position, key, operation, entry.text, trace)
+        step = DurableStep(position, key, operation, entry.text, trace, entry.earlier_attempts + 1)
+        if place is not None:
+            place.key_position = key_position
+            place.attempts = step.attempt
+        self._open[position] = _OpenRequest(request, entry, step, place)
+        self._new_steps[position] = step
         request.began = identity.name, self._run.event.at
         request.is_interruptible = class_of(operation) is not Tell
         request.on_cancel = partial(self._cancel_step, position)
 
     def _cancel_step(self, position: str) -> None:
-        request, entry = self._open.pop(position)
-        self._note_cancelled(entry)
+        waiting = self._open.pop(position)
+        self._note_cancelled(waiting.entry)
         # A step that the engine has not taken yet has not started, and needs no cancellation.
         if self._new_steps.pop(position, None) is None:
             self._cancelled_steps.append(position)
-            self._run.step_cancelled(request.operation)
+            self._run.step_cancelled(waiting.request.operation)
 
     def _note_cancelled(self, entry: JournalEntry) -> None:
         self._closed_texts[entry.position] = entry.text
@@ -433,7 +506,7 @@ class Requests:
         return self._recorder.begin(entry._replace(concurrency=concurrency))
 
     def begin_timeout(
-        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
+        self, branch: NumberedBranch, limited: Fiber, seconds: float, expire: Callable[[], None]
     ) -> RunTimer:
         """Begin a timeout."""
         key = branch.take_marked(positions.TIMEOUT)
@@ -446,17 +519,10 @@ class Requests:
             is_timeout=True,
             fire=expire,
             timers=self.timers,
+            limited=limited,
         )
         self.timers.add(timer)
         return timer
-
-    def raised(self, error: BaseException) -> None:
-        """Learn that the program's own code has raised an exception."""
-        self._run.raised(error)
-
-    def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
-        """Learn of the error of a timeout that has fired."""
-        self._run.timed_out(error, cast("RunTimer", timer).fired_at)
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Warn of a fork that was interrupted before its first turn."""
@@ -468,6 +534,13 @@ class Requests:
 def derived(seed: str, purpose: str) -> bytes:
     """Return 16 bytes that depend only on a seed and their *purpose*."""
     return blake2b(f"{seed}/{purpose}".encode(), digest_size=_DRAW_BITS // 8).digest()
+
+
+def _has_returned(step: DurableStep, outcome: Exit[Any, Any]) -> bool:
+    """Tell whether a step has its result. A declared failure is a reply to an ask, too."""
+    if isinstance(outcome, FailedWith) and class_of(step.operation) in {Ask, AskEphemeral}:
+        return not isinstance(outcome.error, AskFailed)
+    return isinstance(outcome, Succeeded)
 
 
 def _reads_known_items(wait: Any) -> bool:

@@ -46,8 +46,7 @@ if TYPE_CHECKING:
 class _StartedChild:
     """A child, as its parent's program sees it."""
 
-    def __init__(self, call: Block[Any, Any, Any], run: str) -> None:
-        self._call = call
+    def __init__(self, run: str) -> None:
         self._run = run
         self._has_ended = False
 
@@ -55,10 +54,8 @@ class _StartedChild:
         """Wait for its exit, and end in the same way."""
         return ReservedSignal(exit_signal(self._run)).bind(self._end_as)
 
-    def _end_as(self, outcome: Succeeded[Any] | FailedWith[Any] | Died | None) -> AnyProgram:
+    def _end_as(self, outcome: Succeeded[Any] | FailedWith[Any] | Died) -> AnyProgram:
         self._has_ended = True
-        if outcome is None:  # the parent was restarted, and this child keeps its id
-            return _child(self._call, None)
         if isinstance(outcome, Succeeded):
             return Pure(outcome.value)
         if isinstance(outcome, FailedWith):
@@ -89,9 +86,7 @@ class _TakenTicket:
         signal = ReservedSignal(permit_signal(self._limit.name, self._ticket.id))
         return signal.bind(self._use_from)
 
-    def _use_from(self, usable_at: float | None) -> AnyProgram:
-        if usable_at is None:  # the run was restarted, and this ticket is in no line any more
-            return _holding(self._limit, self._program)
+    def _use_from(self, usable_at: float) -> AnyProgram:
         return free_now().bind(partial(_sleep_until, usable_at)).bind(self._begin_use)
 
     def _begin_use(self, _result: object) -> AnyProgram:
@@ -110,7 +105,7 @@ def _sleep_until(due: float, now: datetime) -> AnyProgram:
 
 
 def _child(call: Block[Any, Any, Any], run: str | None) -> AnyProgram:
-    start = StartRun(call, run, is_awaited=True).map(partial(_StartedChild, call))
+    start = StartRun(call, run, is_awaited=True).map(_StartedChild)
     return Bracket(start, _StartedChild.result, _StartedChild.finish)
 
 

@@ -43,10 +43,6 @@ When a run ends without its finalizers, the engine cancels its children, returns
 its tickets out of all lines, and tells its parent.
 
 `Machine.unread` leaves out reserved signals, so `Again` drops them, and nobody is warned of them.
-
-After a restart, the children that had not succeeded and the tickets that waited are gone. So
-`plan_restart` gives each such wait a signal with the body `BEGIN_ANEW`, and the program then starts
-another child, or takes another ticket. An engine does nothing for that.
 """
 
 from __future__ import annotations

@@ -16,6 +16,7 @@ Invariants:
 * The program sees each value as it is decoded from the journal, also in its first run.
 * A machine that has raised `RunStuck` hands out no step, and has run no finalizer. The event at
   which it got stuck is still stored, so that no outcome is lost.
+* An exception that the program does not catch makes the run stuck: see `uncaught`.
 * The order of the fiber engine's ready queue, and the numbers that are drawn from the seed, are a
   file format.
 """
@@ -24,6 +25,7 @@ from __future__ import annotations
 
 import json
 import sys
+from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
@@ -31,8 +33,17 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from typing_extensions import override
 
 from effactor import programs as operations
-from effactor._quoting import error_text, quoted
-from effactor.errors import AskLost, AskTimeout, RunCancelled, RunStuck, Undecodable, Unencodable
+from effactor._quoting import class_of, error_text, quoted
+from effactor.actors._ref import Tell
+from effactor.errors import (
+    Failed,
+    HandlerFailed,
+    RunCancelled,
+    RunStuck,
+    Timeout,
+    Undecodable,
+    Unencodable,
+)
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
@@ -41,25 +52,33 @@ from effactor.programs._scopes import PROGRAM_BODY, current_scope
 from effactor.programs._signals import is_reserved
 from effactor.programs._structure import is_program, on_build
 from effactor_interpreters.durable.events import (
-    BEGIN_ANEW,
     EXIT_SIGNAL,
     FAILED,
-    PARTLY_DONE,
+    RESUMED,
     SUCCEEDED,
-    UNANSWERED,
     JournalEvent,
     RunWait,
     TimeoutRank,
     to_json,
 )
+from effactor_interpreters.durable.held_exceptions import (
+    FORK_BOUNDARY,
+    HeldException,
+    LiveException,
+    RunRaised,
+)
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
-from effactor_interpreters.durable.performer import LOG, error_of, with_traceback_of
+from effactor_interpreters.durable.logged_errors import traceback_of, without_secrets
+from effactor_interpreters.durable.metrics import function_of
+from effactor_interpreters.durable.past_events import PastEvents
+from effactor_interpreters.durable.performer import LOG, causes_of, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.requests import Requests, derived
-from effactor_interpreters.durable.restarts import FailureOrigins
 from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
+from effactor_interpreters.durable.uncaught import Judge
+from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.fibers.fiber import Fiber
@@ -70,7 +89,6 @@ if TYPE_CHECKING:
     from contextvars import Context
 
     from effactor.coordination._handle import CoordinationHandle
-    from effactor.errors import Timeout
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.durable.engine import Environment
@@ -79,15 +97,23 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
+    from effactor_interpreters.durable.uncaught import Question, Uncaught
     from effactor_interpreters.fibers.own_interpreters import Request
 
-DAMAGED: Final = "its journal is damaged; restore the file, or cancel the run by force"
+DAMAGED: Final = "its journal is damaged; restore the file, or terminate the run"
+TERMINATED: Final = "it was terminated, without its finalizers"
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
 _SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
 _SLICE_EVENTS: Final = 150
 _SLICE_BYTES: Final = 200_000
 _EVENT_COST: Final = _SLICE_BYTES // _SLICE_EVENTS  # the bytes for which an empty event counts
+_LARGEST_HELD: Final = 100_000  # bytes of the exception that callers in other processes get
+_MEND_AND_RESUME: Final = "mend the cause and resume the run, or fail it"
+_NO_COPY: Final = (
+    "a replay of its program does not raise the exception that it has just raised; the body may "
+    "depend on a clock, on random numbers or on a variable outside of it"
+)
 
 
 class Ending(NamedTuple):
@@ -95,15 +121,13 @@ class Ending(NamedTuple):
 
     Attributes:
         state: "succeeded", "failed" or "cancelled".
-        reason: The text of the failure; otherwise empty.
+        reason: The text of the failure, or `TERMINATED`; otherwise empty.
         body: The encoded exit.
-        failure_point: The encoded `FailurePoint` of a failure; otherwise empty.
     """
 
     state: str
     reason: str
     body: str
-    failure_point: str = ""
 
     def as_event(self, number: int, at: float) -> JournalEvent:
         """Make the last event of the journal."""
@@ -114,9 +138,28 @@ class Ending(NamedTuple):
             key=self.state,
             what=self.reason,
             body=self.body,
-            detail=self.failure_point,
             is_settled=True,
         )
+
+
+class _FailedStep(NamedTuple):
+    """The step whose error is being fed.
+
+    Attributes:
+        is_declared: Whether that is a failure which its type names.
+        traceback: As in `StepOutcome`.
+    """
+
+    step: DurableStep
+    error: object
+    is_declared: bool
+    traceback: str
+
+    def has_caused(self, uncaught: BaseException) -> bool:
+        """Tell whether another attempt of the step may avoid an exception."""
+        if self.is_declared:  # then only `or_defect` makes it one, and any other is a bug
+            return self.error is (uncaught.error if type(uncaught) is Failed else uncaught)  # pyright: ignore[reportUnknownMemberType]
+        return any(link is self.error for link in causes_of(uncaught))
 
 
 @final
@@ -164,8 +207,12 @@ class Machine:
         journal: Sequence[JournalEvent],
         *,
         is_silent: bool = False,
+        question: Question | None = None,
     ) -> None:
-        """Make the machine of a run that has not ended. A silent one makes no logs and spans."""
+        """Make the machine of a run that has not ended.
+
+        A silent one makes no logs and spans. One with a *question* is the copy of another.
+        """
         if not journal or journal[0].kind != "start":
             raise RunStuck(run, DAMAGED)
         self.run: Final = run
@@ -185,19 +232,23 @@ class Machine:
         self._observers = () if is_silent else environment.observers
         self._journal = journal
         self._recorder = ReactionRecorder(journal)
-        self._origins = FailureOrigins()
+        self._environment = environment
+        self._first_context = copy_context()  # before the program has set any variable
+        self._past = PastEvents()
+        self._judge = Judge(self._recorder, self._ask_copy, self._hold, question)
         self._discards = DiscardWatcher(checks_variables=True)
         self._stepping: Stepping[Any, Any] | None = None
 
-        self._requests = Requests(self, self._recorder, self.values, self.trace)
+        self._requests = Requests(self, self._recorder, self._judge, self.values, self.trace)
         self.timers: Final = self._requests.timers
 
         self.event: JournalEvent = journal[0]
         self._cancellation: JournalEvent | None = None
         self._problem: RunStuck | None = None
-        self._last_raised: BaseException | None = None  # in this reaction
+        self._handled_error: BaseException | None = None  # by a do-block, in this reaction
         self._outer_error: BaseException | None = None  # that the caller is handling
-        self._live_error: BaseException | None = None  # of the step whose outcome is being fed
+        self._live_outcome: StepOutcome | None = None  # that is being fed
+        self._failed_step: _FailedStep | None = None  # in this reaction
 
         self._unstored: list[JournalEvent] = []
 
@@ -206,8 +257,6 @@ class Machine:
     def replay(self) -> Iterator[None]:
         """Feed the journal. It yields about every 10 ms, so that the caller can let others run."""
         journal = self._journal
-        restarts = [event.detail for event in journal if event.kind == "restart"]
-        self._requests.restart_seed = restarts[-1] if restarts else ""
         size = 0
         for number, event in enumerate(journal):
             if event.number != number or not _is_well_formed(event):
@@ -224,10 +273,8 @@ class Machine:
     def complete(self, position: str, outcome: StepOutcome, at: float) -> None:
         """Feed the outcome of a step, unless the program no longer waits for it."""
         if self.is_open(position):
-            self._live_error = outcome.error
-            what = self._requests.text_at(position)
-            detail = PARTLY_DONE if outcome.is_partly_done else ""
-            self._feed_new(at, "step", position, what, outcome.body, detail)
+            self._live_outcome = outcome
+            self._feed_new(at, "step", position, self._requests.text_at(position), outcome.body)
 
     def signal(
         self, name: str, body: str, at: float, link: str, *, is_foreign: bool = False
@@ -282,6 +329,10 @@ class Machine:
     def is_open(self, position: str) -> bool:
         """Tell whether the program still waits for a step."""
         return self._requests.is_open_step(position)
+
+    def fiber_at(self, position: str) -> Fiber:
+        """Return the fiber that waits for an open step."""
+        return self._requests.fiber_at(position)
 
     def open_operations(self) -> list[Any]:
         """List the operations of the open steps and waits."""
@@ -363,17 +414,21 @@ class Machine:
         if self._problem is not None:
             self.close()
             raise self._problem
-        if not event.is_settled:
-            reaction = self._recorder.found.dumps()
-            # Not *event*: the reaction may have added a `detail` to `self.event`.
-            settled = self.event._replace(reaction=reaction, is_settled=True)
-            self._unstored.append(settled)
-            for observer in self._observers:
-                observer.reacted(self, settled)
+        if event.is_settled:
+            self._past.add(event)
+            return
+        # Not *event*: the reaction may have added a `detail` to `self.event`.
+        settled = self.event._replace(reaction=self._recorder.found.dumps(), is_settled=True)
+        self._past.add(settled)
+        self._unstored.append(settled)
+        for observer in self._observers:
+            observer.reacted(self, settled)
 
     def _react(self) -> None:
         """Let the program react to the current event, and compare that with the journal."""
-        self._last_raised = None
+        self._handled_error = None
+        self._failed_step = None
+        self._judge.begin_reaction(self.event)
         self._requests.forget_cancelled()
         self._outer_error = sys.exception()
         had_ended = self.outcome is not None
@@ -404,8 +459,10 @@ class Machine:
             return
         difference = self._recorder.difference(self._requests.text_at, self._describe_behavior)
         if difference is not None:
-            if self._last_raised is not None and self.outcome is None:
-                raised = f"raises {error_text(self._last_raised)}, and {difference.found}"
+            error = self._handled_error or self._judge.first_raised
+            is_of_step = self._failed_step is not None and error is self._failed_step.error
+            if error is not None and not is_of_step and self.outcome is None:
+                raised = f"raises {error_text(error)}, and {difference.found}"
                 difference = difference._replace(found=raised)
             self._problem = RunStuck(self.run, difference.describe(), *difference)
         elif self._recorder.found.has_ended:
@@ -426,7 +483,7 @@ class Machine:
         outcome = self.outcome
         assert outcome is not None
         if isinstance(outcome, Succeeded) and isinstance(outcome.value, operations.Again):
-            seed = derived(self._requests.draw_seed, "again").hex()
+            seed = derived(self._requests.seed, "again").hex()
             trace = None if self.trace is None else self.trace.of_again()
             try:
                 self.again = self._programs.call_of("Again", outcome.value.program, seed, trace)
@@ -443,9 +500,7 @@ class Machine:
         elif isinstance(outcome, Interrupted):
             self.ending = Ending("cancelled", "", body)
         else:
-            failure = error_of(outcome)
-            point = self._origins.point_of(failure, self.event.number)
-            self.ending = Ending("failed", error_text(failure), body, to_json(point))
+            self.ending = Ending("failed", error_text(error_of(outcome)), body)
 
     def _take(self, event: JournalEvent) -> None:
         match event.kind:
@@ -464,9 +519,8 @@ class Machine:
                 self._cancellation = event
                 if self._stepping is not None and self.outcome is None:
                     self._stepping.interrupt()
-            case "restart":
-                self._requests.draw_seed = event.detail
-                self.timers.begin_anew(event.at)
+            case "set aside" if event.is_resumed_step:
+                self._take_resumption(event)
             case "set aside":
                 pass
             case _:
@@ -478,8 +532,7 @@ class Machine:
         except ValueError as error:
             self.refuse(str(error))
             return
-        self._requests.first_seed = start.seed
-        self._requests.draw_seed = start.seed
+        self._requests.seed = start.seed
         new_fiber: Callable[[Any, Any], Fiber] = Fiber
         if self.trace is not None:
             self.event = self.trace.begin(event, start.trace)
@@ -491,30 +544,42 @@ class Machine:
         self._stepping = Stepping(start.program, self._admit, contents, new_fiber, branch, _TABLE)
 
     def _take_outcome(self, event: JournalEvent) -> None:
-        live_error = self._live_error
-        self._live_error = None
+        live = self._live_outcome
+        self._live_outcome = None
         # Changed code may not wait for this step. The comparison with the journal judges that.
         if not self.is_open(event.key):
             self._recorder.found.was_ignored = True
             return
         outcome = self.values.loads_exit(event.body)
-        detail = SUCCEEDED
-        if not isinstance(outcome, Succeeded):
-            error = with_traceback_of(live_error, error_of(outcome))
-            self._origins.step_failed(error, event.number)
-            if isinstance(error, AskTimeout | AskLost):
-                detail = UNANSWERED
-            else:
-                detail = PARTLY_DONE if event.detail == PARTLY_DONE else FAILED
         if not event.is_settled:
-            self.event = event._replace(detail=detail)
+            self.event = event._replace(detail=_detail_of(outcome))
+        if not isinstance(outcome, Succeeded):
+            step = self._requests.step_at(event.key)
+            error = with_traceback_of(live and live.error, error_of(outcome))
+            is_of_handler = isinstance(error, HandlerFailed)
+            is_declared = not isinstance(outcome, Died) and not is_of_handler
+            self._failed_step = _FailedStep(
+                step, error, is_declared, live.traceback if live else ""
+            )
+            if is_of_handler and class_of(step.operation) is Tell:
+                # No program can catch it: as under `run_free`, the sender never gets it.
+                if self._judge.rule_on_uncaught(self.fiber_at(event.key), error) == "hold":
+                    return
+                outcome = Succeeded(None)
         self._requests.settle(event.key, outcome)
 
+    def _take_resumption(self, event: JournalEvent) -> None:
+        if not self.is_open(event.key):
+            self._recorder.found.was_ignored = True
+            return
+        if not event.is_settled:
+            now = self._environment.system.world.now().timestamp()
+            self.event = event._replace(detail=f"{RESUMED} {now!r}")
+        self._requests.repeat(event.key, float(self.event.detail.removeprefix(RESUMED)))
+
     def _take_signal(self, event: JournalEvent) -> None:
-        is_exit = event.key.startswith(EXIT_SIGNAL) and event.body != BEGIN_ANEW
-        if is_exit and not event.is_settled:  # a restart needs this, and decodes nothing
-            has_succeeded = isinstance(self.values.loads_exit(event.body), Succeeded)
-            self.event = event._replace(detail=SUCCEEDED if has_succeeded else FAILED)
+        if event.key.startswith(EXIT_SIGNAL) and not event.is_settled:  # views decode nothing
+            self.event = event._replace(detail=_detail_of(self.values.loads_exit(event.body)))
         self._requests.add_signal(event)
 
     def _take_timer(self, timer: RunTimer | None) -> None:
@@ -522,7 +587,6 @@ class Machine:
             self._recorder.found.was_ignored = True
         else:
             self.timers.remove(timer)
-            timer.fired_at = self.event.number
             self._stepping.continue_after(timer.fire)
 
     def _why_undecodable(self, body: str) -> str:
@@ -548,26 +612,17 @@ class Machine:
         """Tell whether logs and spans are left out: an earlier process has written them."""
         return self._is_silent or self.event.is_settled
 
-    def raised(self, error: BaseException) -> None:
-        """Learn that the program's own code has raised an exception."""
-        if self._origins.body_raised(error, self.event.number):
-            self._last_raised = error
-
-    def timed_out(self, error: Timeout, number: int) -> None:
-        """Learn of the error of the timeout that has fired at the event of this number."""
-        self._origins.timed_out(error, number)
-
     def step_cancelled(self, operation: object) -> None:
         """Learn that the program no longer waits for a step in flight."""
         if self.event.kind == "timeout" and not self.is_quiet():
             self._metrics.step_timed_out(operation)
 
     def child_ended(self, signal: JournalEvent, outcome: Exit[Any, Any] | None) -> object:
-        """Note where a child's error has come from. One that was cancelled has a defect."""
+        """Return the exit of a child. One that was cancelled has a defect."""
         if isinstance(outcome, Interrupted):
             outcome = Died(RunCancelled(signal.key.removeprefix(EXIT_SIGNAL)))
-        if outcome is not None and not isinstance(outcome, Succeeded):
-            self._origins.step_failed(error_of(outcome), signal.number)
+        if outcome is not None:
+            self._judge.caught(error_of(outcome))  # the child or an operator has decided that
         return outcome
 
     def _built(self, node: object) -> None:
@@ -578,8 +633,86 @@ class Machine:
         # An exception that a do-block catches reaches no fiber. This is the one place that sees it
         # before the compensation begins.
         handled = sys.exception()
-        if handled is not None and handled is not self._outer_error:
-            self.raised(handled)
+        if handled is None or handled is self._outer_error or self._handled_error is not None:
+            return
+        is_bug = isinstance(handled, Exception) and not isinstance(handled, Failed | Timeout)
+        if is_bug and not self._judge.is_own(handled):
+            self._handled_error = handled
+
+    # ------------------------------------------------------------ exceptions that nothing catches
+
+    def _ask_copy(self, question: Question) -> bool:
+        """Replay a copy up to the present exception, and tell whether its program catches that."""
+        if self._problem is not None:
+            return False
+        journal = [*self._past.unpacked(), self.event]
+        copy = self._first_context.run(
+            Machine, self.run, self._environment, journal, is_silent=True, question=question
+        )
+        with suppress(RunStuck):
+            for _ in copy.replay():
+                pass
+        copy.close()
+        answer = copy._judge.answer  # noqa: SLF001 - of its own class
+        if answer is None:
+            self.refuse(_NO_COPY)
+        return bool(answer)
+
+    def _hold(self, uncaught: Uncaught) -> bool:
+        """Make the run stuck, unless an observer answers `fail`; return whether it is."""
+        if self._problem is not None:
+            return True
+        error = uncaught.error
+        live = LiveException(error, without_secrets(error), self.event, self.program, self.trace)
+        raised = RunRaised(self.run, self._describe(uncaught), live)
+        if any(observer.answers_fail(raised) for observer in self._observers):
+            return False
+        self._problem = raised
+        return True
+
+    def _describe(self, uncaught: Uncaught) -> HeldException:
+        error = uncaught.error
+        body = ""
+        with suppress(Unencodable):
+            body = self.values.dumps_exit(Died(error), max_bytes=_LARGEST_HELD)
+        # The text of `HandlerFailed` has the message, which differs from run to run.
+        shown = error_text(error.cause if isinstance(error, HandlerFailed) else error)
+        held = HeldException(
+            event=self.event.number,
+            cause=f"its code has raised {shown}",
+            way_out="deploy mended code, or fail the run",
+            body=body,
+            traceback=traceback_of(error),
+            position="",
+            step="",
+            key="",
+            retry_position=uncaught.retry_position,
+            is_interruptible=uncaught.is_interruptible,
+            limits=self._requests.limits(),
+            children=self._requests.children(),
+        )
+        failed = self._failed_step
+        if failed is not None and failed.has_caused(error):
+            held = held._replace(
+                cause=f"its step `{function_of(failed.step.operation)}` has raised {shown}",
+                way_out=_MEND_AND_RESUME,
+                traceback=failed.traceback or held.traceback,
+                position=failed.step.position,
+                step=failed.step.text,
+                key=failed.step.key,
+            )
+        elif uncaught.retry_position:
+            held = held._replace(
+                cause=f"its retry has ended with {shown}", way_out=_MEND_AND_RESUME
+            )
+        *_, outermost = outwards(uncaught.fiber)
+        if outermost.is_fork:
+            return held._replace(way_out=held.way_out + FORK_BOUNDARY)
+        return held
+
+
+def _detail_of(outcome: Exit[Any, Any]) -> str:
+    return SUCCEEDED if isinstance(outcome, Succeeded) else FAILED
 
 
 def _is_well_formed(event: JournalEvent) -> bool:

@@ -32,10 +32,11 @@ class DurableStep(NamedTuple):
 
     Attributes:
         position: Where it has begun; see `positions`.
-        key: The idempotency key: run, seed and position.
+        key: The idempotency key: run, seed and the position of its first attempt.
         operation: What to perform.
         text: For readers.
         trace: The headers of its trace; empty without tracing.
+        attempt: What `step_attempt` returns.
     """
 
     position: str
@@ -43,6 +44,7 @@ class DurableStep(NamedTuple):
     operation: Operation[Any, Any]
     text: str
     trace: dict[str, str]
+    attempt: int = 1
 
 
 class Identity(NamedTuple):

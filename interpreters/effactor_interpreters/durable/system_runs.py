@@ -27,6 +27,7 @@ _RUNS: Final = "effactor.durable.runs"
 _DUE_AGE: Final = "effactor.runs.due.age"
 _LIMIT_WAITING: Final = "effactor.limit.waiting"
 _LIMIT_WAIT_AGE: Final = "effactor.limit.wait.age"
+_LIMIT_STUCK: Final = "effactor.limit.stuck"
 
 
 @final
@@ -122,6 +123,8 @@ class DurableRuns(Part):
             ages = [await engine.due_age() for engine in engines]
             known = [age for age in ages if age is not None]
             return [Reading(max(known), {})] if known else []
+        if name == _LIMIT_STUCK:
+            return [Reading(sum([await engine.stuck_permits() for engine in engines]), {})]
         if name in {_LIMIT_WAITING, _LIMIT_WAIT_AGE}:
             waits = [await engine.limit_waits() for engine in engines]
             if name == _LIMIT_WAITING:

@@ -19,6 +19,8 @@ from effactor_interpreters.durable.events import RunWait, TimeoutRank
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from effactor_interpreters.fibers.fiber import Fiber
+
 
 @final
 @dataclass(slots=True, eq=False)
@@ -33,7 +35,7 @@ class RunTimer:
         is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
         fire: Lets the program continue.
         timers: The timers of its run.
-        fired_at: The number of its event, once it has fired.
+        limited: The fiber that a timeout interrupts.
     """
 
     key: str
@@ -43,7 +45,7 @@ class RunTimer:
     is_timeout: bool
     fire: Callable[[], None]
     timers: RunTimers
-    fired_at: int = 0
+    limited: Fiber | None = None
 
     @property
     def text(self) -> str:
@@ -93,12 +95,13 @@ class RunTimers:
         """Tell whether a timer has neither fired nor been cancelled."""
         return timer.key in self._open
 
-    def begin_anew(self, now: float) -> None:
-        """Count each open timer from now."""
-        self._heap.clear()
-        for timer in self._open.values():
-            timer.due = now + timer.seconds
-            heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
+    def begin_anew(self, timeouts: list[RunTimer], now: float) -> None:
+        """Count the last of these nested timeouts from now. The outer ones fire no earlier."""
+        due = now + timeouts[-1].seconds
+        for timer in timeouts:
+            timer.due = max(timer.due, due)
+        self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
+        heapq.heapify(self._heap)
 
     def next_due(self) -> float | None:
         """Return the time at which the first timer is due; None if there is none."""

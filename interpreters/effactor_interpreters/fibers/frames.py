@@ -27,11 +27,13 @@ from effactor.programs._program import (
     Delayed,
     Ensure,
     ExitOf,
+    Fail,
     FlatMap,
     Handle,
     Lash,
     Named,
     OnInterrupt,
+    OrDefect,
     Pure,
     Refine,
     Repeat,
@@ -59,6 +61,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from types import GeneratorType
 
+    from effactor_interpreters.fibers.durable_branches import ErrorJudge
     from effactor_interpreters.fibers.fiber import Fiber, Pending
 
 
@@ -87,6 +90,8 @@ ACQUIRE: Final = 14  # the `Bracket` node whose resource is being acquired
 ON_INTERRUPT: Final = 15  # the finalizer
 SPAN: Final = 16  # the span of OpenTelemetry to end
 RETRY: Final = 17  # the function that decides about the next attempt
+OR_DEFECT: Final = 18  # the program whose failures are defects
+DURABLE_ATTEMPT: Final = 19  # the `DurableBranch` that has begun an attempt of a retry
 
 _RECOVERING: Final = frozenset({LASH, CATCH, RETRY})
 """The kinds of frames that only recover from failures, and pass a result on."""
@@ -154,6 +159,14 @@ def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any
     return node.source, (SCOPE, scope, frames)
 
 
+def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any, Frame]:
+    frames = (RETRY, node.function, frames)
+    if fiber.branch is not None:
+        fiber.branch.begin_attempt(is_first=node.number == 1)
+        frames = (DURABLE_ATTEMPT, fiber.branch, frames)
+    return node.source, frames
+
+
 Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Frame]]]"
 """For each node that surrounds another, the function by which a fiber enters it."""
 
@@ -162,11 +175,12 @@ ENTRIES: Entries = {
     Retry: lambda _fiber, node, frames: (expand_retry(node), frames),
     Repeat: lambda _fiber, node, frames: (expand_repeat(node), frames),
     Delayed: lambda _fiber, node, frames: (expand_delayed(node), frames),
-    RetryAttempt: lambda _fiber, node, frames: (node.source, (RETRY, node.function, frames)),
+    RetryAttempt: _attempt,
     Catch: lambda _fiber, node, frames: (node.source, (CATCH, node, frames)),
     Attempt: lambda _fiber, node, frames: (node.source, (ATTEMPT, None, frames)),
     ExitOf: lambda _fiber, node, frames: (node.source, (EXIT, None, frames)),
     Refine: lambda _fiber, node, frames: (node.source, (REFINE, node.classes, frames)),
+    OrDefect: lambda _fiber, node, frames: (node.source, (OR_DEFECT, node.source, frames)),
     Ensure: lambda _fiber, node, frames: (node.source, (ENSURE, node.finalizer, frames)),
     OnInterrupt: lambda _fiber, node, frames: (node.source, (ON_INTERRUPT, node.finalizer, frames)),
     Uninterruptible: _uninterruptible,
@@ -223,6 +237,8 @@ def leave(
         return close(fiber, payload, SUCCESS, value, frames)
     elif kind == SPAN:
         payload.end()
+    elif kind == DURABLE_ATTEMPT:
+        payload.end_attempt()
     return SUCCESS, value, frames
 
 
@@ -259,11 +275,23 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
     """Carry a failure, defect or interrupt down to the frame that stops it.
 
     Returns:
-        The program to evaluate next, with the fiber's frames set for it; None if the fiber ended.
+        The program to evaluate next, with the fiber's frames set for it; None if the fiber ended,
+        or if its durable run holds the error back.
     """
     frames = fiber.frames
+    judge = None if fiber.branch is None else fiber.branch.judge
     while True:
-        while frames is not None:
+        while True:
+            if judge is not None and kind != INTERRUPT and _is_beyond_return(fiber, frames):
+                fiber.frames = frames
+                ruling = judge.rule(fiber, kind, error)
+                if ruling == "hold":
+                    return None
+                if ruling == "interrupt":
+                    kind = INTERRUPT
+                    error = None
+            if frames is None:
+                break
             frame_kind, payload, frames = frames
             if frame_kind == BLOCK:
                 if payload.gi_frame is None:
@@ -274,6 +302,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 except StopIteration as stop:
                     # The block has caught the error, and returned. That does not stop an interrupt.
                     if kind != INTERRUPT:
+                        _note_caught(judge, raised)
                         fiber.frames = frames
                         return Pure(stop.value)
                 except BaseException as other:
@@ -298,6 +327,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                         frames = _finalizing(fiber, INTERRUPT, None, frames)
                     elif kind == FAILURE:
                         fiber.mark_as_failure(raised)
+                    _note_caught(judge, raised)
                     fiber.frames = (BLOCK, payload, frames)
                     return _checked(payload, node)
             elif frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT):
@@ -325,17 +355,28 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     note(error, f"in {quoted(name)}")
             elif frame_kind == SPAN:
                 payload.end(kind, error)
+            elif frame_kind == DURABLE_ATTEMPT:
+                payload.end_attempt()
+            elif frame_kind == REFINE and kind != INTERRUPT and is_one_of(error, payload):
+                _note_caught(judge, error)
+                kind = FAILURE
+            elif frame_kind == OR_DEFECT and kind == FAILURE:
+                if _is_granted_an_attempt(fiber, payload):
+                    fiber.frames = (OR_DEFECT, payload, frames)
+                    return RetryAttempt(payload.source, Fail, _LATER_ATTEMPT)
+                kind = DEFECT
+                error = _as_defect(fiber, payload, error)
             elif kind == FAILURE:
                 recovery = _recover(frame_kind, payload, error)
                 if recovery is not None:
+                    _note_caught(judge, error)
                     fiber.frames = frames
                     return recovery
             elif kind == DEFECT:
-                if frame_kind == REFINE and is_one_of(error, payload):
-                    kind = FAILURE
-                elif frame_kind == RETRY:
+                if frame_kind == RETRY:
                     _note_not_retried(error)
                 elif frame_kind == EXIT:
+                    _note_caught(judge, error)
                     fiber.frames = frames
                     return Pure(Died(error))
         # No frame has stopped it. The forks and resources of the fiber end before the fiber does.
@@ -347,6 +388,47 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
             return error
         fiber.end_with(kind, error)
         return None
+
+
+def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
+    """Tell whether an error that passes the next frame starts a finalizer, or may get lost.
+
+    Up to there, to unwind a durable run changes nothing that a replay would not restore.
+    """
+    if frames is None:
+        # The end of a timeout's fiber only hands the error to its parent.
+        is_of_timeout = fiber.parent is not None and fiber.branch is fiber.parent.branch
+        return not is_of_timeout or fiber.scope is not None
+    kind, payload, _ = frames
+    if kind == SCOPE:
+        return bool(payload.members or payload.finalizers)
+    if kind in {MASK, ACQUIRE}:
+        return fiber.interrupted
+    return kind in {ENSURE, AFTER}
+
+
+def _note_caught(judge: ErrorJudge | None, error: object) -> None:
+    if judge is not None:
+        judge.caught(error)
+
+
+_LATER_ATTEMPT: Final = 2  # any number but 1 continues the retry that has just ended
+
+
+def _is_granted_an_attempt(fiber: Fiber, source: AnyProgram) -> bool:
+    """Tell whether an operator has resumed a durable run that was stuck at this `or_defect`."""
+    if fiber.branch is None or type(source) is not Retry:
+        return False
+    return fiber.branch.judge.repeats_attempt(fiber.branch.next_position)
+
+
+def _as_defect(fiber: Fiber, source: AnyProgram, failure: object) -> BaseException:
+    defect = as_exception(FAILURE, failure)
+    fiber.mark_as_defect(defect)
+    if fiber.branch is not None:
+        position = fiber.branch.next_position if type(source) is Retry else ""
+        fiber.branch.judge.made_defect(defect, position)
+    return defect
 
 
 def _checked(block: GeneratorType[Any, Any, Any], yielded: object) -> object:

@@ -48,7 +48,7 @@ class Request:
     """
 
     began: tuple[str, float] | None = None  #: :meta private:
-    branch: DurableBranch | None = None  #: :meta private:
+    fiber: Fiber | None = None  #: :meta private:
     is_interruptible: bool = True  #: :meta private:
 
     def __init__(
@@ -152,7 +152,7 @@ def _request(operation: Any, fiber: Fiber) -> Any:
             fiber.resume_as(outcome)
 
     request = Request(fiber.owner, operation, settle)
-    request.branch = fiber.branch
+    request.fiber = fiber
     fiber.owner.announce(request)
     match at_once:  # then the program continues without a pause, as in other interpreters
         case [Succeeded(value)]:

@@ -113,7 +113,8 @@ class HomeEncoding(Encoding):
 class RefusedCheckpoints:
     """The `CheckpointRecords` of a message of a durable step that has come over a link."""
 
-    def __init__(self, answer: Answer) -> None:
+    def __init__(self, answer: Answer, attempt: int) -> None:
+        self.attempt: int = attempt
         self._answer = answer
 
     @property

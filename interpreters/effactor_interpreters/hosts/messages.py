@@ -76,7 +76,7 @@ class ForwardedEnvelope(NamedTuple):
     make_trail: Callable[[RemoteOutlet], MessageTrail] | None
     has_span: bool  # whether a proxy has made the span of its handling
     is_traced: bool
-    is_durable: bool  # whether a durable step would store its checkpoints
+    step_attempt: int  # that of the durable step which would store its checkpoints; 0 for none
     scope: ForwardedScope | None  # if a proxy handles it, and it has a key
 
     def options(self) -> SendOptions:
@@ -118,7 +118,7 @@ def _forwarded(
         make_trail=make_trail,
         has_span=envelope.is_handled,
         is_traced=system.carrier.tracer is not None,
-        is_durable=envelope.checkpoints is not None,
+        step_attempt=0 if envelope.checkpoints is None else envelope.checkpoints.attempt,
         scope=None if scope is None else scope.forwarded,
     )
 
@@ -276,7 +276,9 @@ class MessageLink(CallLink):
         envelope.trail = None  # not that of its sender's cell at this end
         if forwarded.make_trail is not None:
             envelope.trail = forwarded.make_trail(RemoteOutlet(answer, "events", 1, follows=True))
-        envelope.checkpoints = RefusedCheckpoints(answer) if forwarded.is_durable else None
+        envelope.checkpoints = None
+        if forwarded.step_attempt:
+            envelope.checkpoints = RefusedCheckpoints(answer, forwarded.step_attempt)
         if forwarded.scope is not None:
             envelope.scope = forwarded.scope.continued(envelope)
             answer.scope = envelope.scope

@@ -80,12 +80,6 @@ def list_of_work(run: str, work: str) -> Transaction[list[ListedCheckpoint]]:
     return [ListedCheckpoint(*row) for row in (yield from execute(sql, run, work))]
 
 
-def steps_of_run(run: str) -> Transaction[list[str]]:
-    """List the positions of the steps that have checkpoints."""
-    sql = "SELECT DISTINCT step FROM effactor_checkpoints WHERE run = $1"
-    return [step for [step] in (yield from execute(sql, run))]
-
-
 def read_body(run: str, work: str, path: str) -> Transaction[str | None]:
     """Return the encoded exit of a checkpoint, or None."""
     sql = "SELECT body FROM effactor_checkpoints WHERE run = $1 AND work = $2 AND path = $3"

@@ -20,6 +20,7 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     generation bigint DEFAULT 0,  -- grows when events are replaced
     reason text DEFAULT '',  -- why it is stuck or has failed
     difference text DEFAULT '',  -- JSON: the position, and what the journal and the code have there
+    exception text DEFAULT '',  -- JSON: the HeldException at which it is stuck
     progress text,  -- the encoded value of its last free_progress
     owner text,  -- the replica that has it in memory
     epoch bigint DEFAULT 0,  -- grows with each change of its owner
@@ -36,6 +37,14 @@ CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE ow
 CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_program ON effactor_runs (program, state, started, id);
+
+-- The runs that were terminated in the memory of a replica, until that has cancelled their steps.
+CREATE TABLE IF NOT EXISTS effactor_terminations (
+    owner text,
+    run text {BYTEWISE},
+    epoch bigint,  -- of that owner
+    PRIMARY KEY (owner, run)
+) {WITHOUT_ROWID};
 
 -- What has happened to each run, in order. durable/events.py explains the columns.
 CREATE TABLE IF NOT EXISTS effactor_events (

@@ -3,7 +3,7 @@
 - `mounting` has the public `ui`. `app` answers requests. `loopback` guards the command's page.
 - `run_list`, `causes`, `one_run`, `stored_actors`, `limits`, `schedules` and `replicas` each read
   what one view shows. `timeline` and `value_trees` make the rows and values of a run.
-- `actions` signals, cancels and restarts.
+- `actions` signals, and applies the four verbs.
 - `rendering` fills the `templates`. `history` is a run for a notebook.
 
 Invariants:

@@ -14,6 +14,7 @@ import asyncio
 import inspect
 import logging
 from collections.abc import Awaitable, Callable
+from functools import partial
 from hashlib import blake2b
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias, final
@@ -29,6 +30,7 @@ from effactor._quoting import Redact, quoted, redacted, without
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.interpreter import store_of
 from effactor_interpreters.durable.pages import actions, run_list, stored_actors
+from effactor_interpreters.durable.pages.actions import VERBS, Verb
 from effactor_interpreters.durable.pages.causes import GROUPED_RUNS, CauseGroup, read_causes
 from effactor_interpreters.durable.pages.limits import read_limits
 from effactor_interpreters.durable.pages.one_run import EVENTS_PER_PAGE, NoSuchRun, read_run
@@ -40,11 +42,11 @@ from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_sc
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.events import JournalEntry
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.sql.engine import SqlEngine
 
-Action: TypeAlias = Literal["view", "signal", "cancel", "restart"]
+Action: TypeAlias = Literal["view", "signal", "resume", "fail", "cancel", "terminate"]
+_Change: TypeAlias = Verb | Literal["signal"]
 _Allow: TypeAlias = Callable[[Request, Action], Awaitable[str | None] | str | None]
 _Endpoint: TypeAlias = Callable[[Request], Awaitable[Response]]
 _Form: TypeAlias = list[tuple[str, str]]
@@ -61,7 +63,6 @@ HEADERS: Final = {
 _LOG: Final = logging.getLogger("effactor.ui")
 _LONGEST_FORM: Final = 4 << 20  # bytes
 _LISTED_OF_CAUSE: Final = 100
-_PREVIEWED_OF_CAUSE: Final = 25  # runs; a preview reads a whole journal
 _REMEMBERED_FORMS: Final = 100
 _LARGEST_NUMBER: Final = 2**31 - 1
 
@@ -97,12 +98,10 @@ class RunsApp:
             "/limits": self._limits,
             "/replicas": self._replicas,
         }
-        forms: dict[str, _Endpoint] = {
-            "/signal": lambda request: self._act_on_run(request, "signal"),
-            "/cancel": lambda request: self._act_on_run(request, "cancel"),
-            "/restart": lambda request: self._act_on_run(request, "restart"),
-            "/restart-all": self._restart_all,
-        }
+        forms: dict[str, _Endpoint] = {"/signal": partial(self._act_on_run, "signal")}
+        for verb in VERBS:
+            forms[f"/{verb}"] = partial(self._act_on_run, verb)
+            forms[f"/{verb}-all"] = partial(self._act_on_all, verb)
         routes = [Route("/ui.css", _style_sheet)]
         routes += [Route(path, self._guarded(view)) for path, view in views.items()]
         for path, form in forms.items():
@@ -184,11 +183,11 @@ class RunsApp:
 
     async def _cause(self, request: Request) -> Response:
         group = await self._group_of(request)
-        may_restart = group.state == "failed" and await self._user(request, "restart")
+        verbs = [verb for verb in _verbs_for(group) if await self._user(request, verb)]
         ids = [run.id for run in group.runs[:_LISTED_OF_CAUSE]]
         runs = await run_list.read_listed(self._database, ids)
         return await self._page(
-            "cause", group=group, runs=runs, may_restart=may_restart, grouped_runs=GROUPED_RUNS
+            "cause", group=group, runs=runs, verbs=verbs, grouped_runs=GROUPED_RUNS
         )
 
     async def _run(self, request: Request) -> Response:
@@ -196,11 +195,8 @@ class RunsApp:
         opened = _number(request, "open") or -1
         now = self._engine.now()
         view = await read_run(self._database, run, now, _number(request, "last"), opened)
-        possible: tuple[Action, ...] = ()
-        if view.record.is_unfinished:
-            possible = ("signal", "cancel")
-        elif view.record.state == "failed":
-            possible = ("restart",)
+        possible: list[Action] = ["signal"] if view.record.is_unfinished else []
+        possible += actions.verbs_for(view.record.state, has_exception=view.record.held is not None)
         allowed = [action for action in possible if await self._user(request, action)]
         return await self._page(
             "run", view=view, actions=allowed, opened=opened, events_per_page=EVENTS_PER_PAGE
@@ -253,7 +249,7 @@ class RunsApp:
         # A copy, because middleware adds its headers to the list that it is sent.
         return Response(first.body, first.status_code, first.headers)
 
-    async def _act_on_run(self, request: Request, action: Action) -> Response:
+    async def _act_on_run(self, action: _Change, request: Request) -> Response:
         user = await self._require(request, action)
         run = request.query_params.get("id", "")
         if request.method != "POST":
@@ -270,20 +266,17 @@ class RunsApp:
         except actions.ActionRefused as refusal:
             return await self._confirmation(action, run, fields, str(refusal))
 
-    async def _perform(self, user: str, action: Action, run: str, form: dict[str, str]) -> None:
+    async def _perform(self, user: str, action: _Change, run: str, form: dict[str, str]) -> None:
         await actions.perform(self._durable, self._database, action, run, form)
         # Not the value of a signal, which may be a secret.
-        options = {name: form[name] for name in ("name", "force", "at") if name in form}
-        details = f" with {quoted(options)}" if options else ""
+        details = f" with {quoted({'name': form.get('name')})}" if action == "signal" else ""
         _LOG.warning("%s has asked to %s the run %s%s", quoted(user), action, quoted(run), details)
 
     async def _confirmation(
-        self, action: Action, run: str, form: dict[str, str], problem: str
+        self, action: _Change, run: str, form: dict[str, str], problem: str
     ) -> Response:
         view = await read_run(self._database, run, self._engine.now(), _LARGEST_NUMBER)
-        preview = None
-        if action == "restart":
-            preview = await actions.preview_restart(self._database, run)
+        fitting = actions.verbs_for(view.record.state, has_exception=view.record.held is not None)
         return await self._page(
             "confirm",
             409 if problem else 200,
@@ -291,54 +284,43 @@ class RunsApp:
             view=view,
             position=await actions.position_of(self._database, action, view.record),
             signals=actions.awaited_signals(view),
-            preview=preview,
+            is_possible=view.record.is_unfinished if action == "signal" else action in fitting,
             form=form,
             problem=problem,
         )
 
-    async def _confirmation_for_all(self, group: CauseGroup) -> Response:
-        later_steps: dict[str, list[JournalEntry]] = {}
-        for run in group.runs[:_PREVIEWED_OF_CAUSE]:
-            preview = await actions.preview_restart(self._database, run.id)
-            if preview is not None and preview.later_steps:
-                later_steps[run.id] = preview.later_steps
-        positions = {
-            run.id: actions.restart_position(run.started, run.generation)
-            for run in group.runs
-            if run.id not in later_steps
-        }
-        return await self._page(
-            "restart_all",
-            group=group,
-            positions=positions,
-            later_steps=later_steps,
-            previewed=_PREVIEWED_OF_CAUSE,
-        )
-
-    async def _restart_all(self, request: Request) -> Response:
-        user = await self._require(request, "restart")
+    async def _act_on_all(self, verb: Verb, request: Request) -> Response:
+        user = await self._require(request, verb)
         if request.method != "POST":
-            return await self._confirmation_for_all(await self._group_of(request))
+            group = await self._group_of(request)
+            if verb not in _verbs_for(group):
+                raise HTTPException(409, f"{verb} does not fit these runs, which are {group.state}")
+            positions = {run.id: actions.position_for_verbs(run) for run in group.runs}
+            return await self._page("confirm_all", verb=verb, group=group, positions=positions)
 
         async def act(form: _Form) -> Response:
-            # Only the runs that the confirmation has listed, and none that has failed since.
+            # Only the runs that the confirmation has listed, and none that has got stuck since.
             refusals: dict[str, str] = {}
-            restarted = 0
+            done = 0
             for run, position in form:
                 try:
-                    await self._perform(user, "restart", run, {"position": position})
+                    await self._perform(user, verb, run, {"position": position})
                 except actions.ActionRefused as refusal:
                     refusals[run] = str(refusal)
                 except StoreFailed as error:
-                    done = f"at least {restarted:,} of {len(form):,} runs were restarted"
-                    way_out = "send this form again, which restarts no run twice"
+                    so_far = f"{verb} was applied to at least {done:,} of {len(form):,} runs"
+                    way_out = "send this form again, which acts on no run twice"
                     # Raised, so that it is not remembered as the answer to this form.
-                    raise HTTPException(503, redacted(f"{error}; {done}; {way_out}")) from None
+                    raise HTTPException(503, redacted(f"{error}; {so_far}; {way_out}")) from None
                 else:
-                    restarted += 1
-            return await self._page("restarted", restarted=restarted, refusals=refusals)
+                    done += 1
+            return await self._page("applied", verb=verb, done=done, refusals=refusals)
 
         return await self._once(request, user, act)
+
+
+def _verbs_for(group: CauseGroup) -> tuple[Verb, ...]:
+    return actions.verbs_for(group.state, has_exception=group.runs[0].has_exception)
 
 
 async def _style_sheet(_request: Request) -> Response:

@@ -20,6 +20,7 @@ GROUPED_RUNS: Final = 1_000
 """Of each state, so many of the newest runs are grouped."""
 
 _LONGEST_CAUSE: Final = 200  # characters
+_ALL_RUNS: Final = 2**31 - 1
 _RANDOM_ID: Final = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
 _ERROR_CLASS: Final = re.compile(r'\{"\$(?:failed|died)":\{"\$(?:[^"]*[:.])?(?P<name>\w+)"')
 _ORDER: Final = ("stuck", "failed", "running")
@@ -29,7 +30,7 @@ _OF_LAST_EVENT: Final = "FROM effactor_events WHERE run = id ORDER BY n DESC LIM
 # A run retries if it waits in the pause of a schedule, after a step that has failed or timed out.
 # Only the beginnings of bodies are read: they have the kind of the exit, and the error's class.
 _CAUSE_COLUMNS: Final = f"""
-    id, program, state, started, generation, reason, difference,
+    id, program, state, started, state_changed, reason, difference, exception <> '',
     CASE WHEN state = 'failed' THEN (SELECT substr(body, 1, 8) {_OF_LAST_EVENT}) END,
     CASE WHEN state = 'running' AND (SELECT waits {_OF_LAST_EVENT}) LIKE '%{PAUSE}%' THEN (
         SELECT substr(body, 1, 200) || '\n' || what FROM effactor_events
@@ -47,6 +48,7 @@ class RunInList(NamedTuple):
     """A run in a list.
 
     Attributes:
+        has_exception: Whether it is stuck at one.
         exit_start: How the encoded exit of a failed run begins.
         attempt: If it waits in a pause, two lines about the step or timeout before that: how its
             encoded exit begins, and its text.
@@ -57,9 +59,10 @@ class RunInList(NamedTuple):
     program: str
     state: State
     started: float
-    generation: int
+    state_changed: float
     reason: str
     difference: str
+    has_exception: bool
     exit_start: str | None
     attempt: str | None
     changed: float | None = None
@@ -78,8 +81,9 @@ class RunInList(NamedTuple):
         stored: str = json.loads(self.difference)["stored"] if self.difference else ""
         if stored.startswith("`"):
             return f"The code has changed at {_step_name(stored.strip('`'))}"
+        reason = self.reason.rpartition("; ")[0] if self.has_exception else self.reason
         # Redacted first: the pattern may not match a secret of which a part has been replaced.
-        reason = _RANDOM_ID.sub("<uuid>", _without_id(redacted(self.reason), self.id))
+        reason = _RANDOM_ID.sub("<uuid>", _without_id(redacted(reason), self.id))
         return one_line(reason, _LONGEST_CAUSE)
 
 
@@ -127,7 +131,7 @@ def _without_id(reason: str, run: str) -> str:
 
 
 async def read_causes(
-    database: Database, program: str, states: tuple[str, ...] = _ORDER
+    database: Database, program: str, states: tuple[str, ...] = _ORDER, most: int = GROUPED_RUNS
 ) -> list[CauseGroup]:
     """Group the newest runs of a *program*, or of all. Stuck ones are first, declared ones last."""
     of_program = "program = $3" if program else "$3 = ''"
@@ -137,7 +141,7 @@ async def read_causes(
     """  # noqa: S608 - the values are parameters
     groups: dict[object, CauseGroup] = {}
     for state in states:
-        for row in await select(database, sql, state, GROUPED_RUNS, program):
+        for row in await select(database, sql, state, most, program):
             run = RunInList(*row)
             if cause := run.cause:
                 key = (run.state, run.program, cause, run.is_declared)
@@ -148,3 +152,14 @@ async def read_causes(
         groups.values(),
         key=lambda group: (group.is_declared, _ORDER.index(group.state), -len(group.runs)),
     )
+
+
+async def read_cause_of(database: Database, run: str) -> CauseGroup | None:
+    """Find all runs that have the state, the program and the cause of one; None if it has none."""
+    sql = "SELECT program, state FROM effactor_runs WHERE id = $1"
+    for program, state in await select(database, sql, run):
+        if state in _ORDER:
+            for group in await read_causes(database, program, (state,), _ALL_RUNS):
+                if any(each.id == run for each in group.runs):
+                    return group
+    return None

@@ -14,7 +14,7 @@ def ui(
     durable: Durable,
     *,
     allow: Callable[
-        [Any, Literal["view", "signal", "cancel", "restart"]],
+        [Any, Literal["view", "signal", "resume", "fail", "cancel", "terminate"]],
         Awaitable[str | None] | str | None,
     ],
     redact: Redact | None = None,

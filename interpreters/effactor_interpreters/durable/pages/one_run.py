@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._quoting import quoted, redacted
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.events import FailurePoint, JournalEvent, RunWait
+from effactor_interpreters.durable.events import JournalEvent, RunWait
+from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.pages import timeline
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
@@ -31,8 +32,8 @@ _FIRST_EVENTS: Final = 20  # these, too: a wide `gather` begins early, and ends 
 _LISTED: Final = 20  # items of the inbox, and permits
 
 _READ_RUN: Final = """
-    SELECT id, program, state, started, state_changed, generation, reason, difference, progress,
-        owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]')
+    SELECT id, program, state, started, state_changed, generation, reason, difference, exception,
+        progress, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]')
     FROM effactor_runs LEFT JOIN effactor_events ON run = id
         AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
     WHERE id = $1
@@ -74,6 +75,7 @@ class RunRow(NamedTuple):
     generation: int
     reason: str
     difference: str
+    exception: str
     progress: str | None
     owner: str | None
     inbox_count: int
@@ -84,6 +86,11 @@ class RunRow(NamedTuple):
     def is_unfinished(self) -> bool:
         """Whether it is running or stuck."""
         return self.state in {"running", "stuck"}
+
+    @property
+    def held(self) -> HeldException | None:
+        """The exception at which it is stuck, or None."""
+        return HeldException.loads(self.exception) if self.state == "stuck" else None
 
 
 class MarkedWord(NamedTuple):
@@ -131,7 +138,7 @@ class RunView:
     Attributes:
         start: The first event: the start of the run, or its latest `Again`.
         end: The last event, if it has ended.
-        failed_row: The step or timeout at which it has failed, or which it retries.
+        failed_row: The step that it retries, or with whose error it has failed.
         attempts: How often the step that it retries has failed, among these events.
         checkpoints: The latest ones, by the position of their step.
     """
@@ -240,7 +247,7 @@ async def read_run(
         rows = builder.rows(events, waits, now)
         if not builder.lacks_beginnings:
             break
-    failed_row = _failed_row(rows, end, waits)
+    failed_row = _failed_row(rows, record, waits)
     shown_rows = timeline.fold(rows)
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
@@ -310,18 +317,21 @@ def _difference_of(record: RunRow) -> CodeDifference | None:
     )
 
 
-def _failed_row(
-    rows: list[TimelineRow], end: JournalEvent | None, waits: list[RunWait]
-) -> TimelineRow | None:
-    if end is not None and end.detail:
-        point = FailurePoint(*json.loads(end.detail))
-        failed = [row for row in rows if row.number == point.number and not point.is_in_body]
-        return failed[0] if failed else None
+def _failed_row(rows: list[TimelineRow], run: RunRow, waits: list[RunWait]) -> TimelineRow | None:
+    if run.state == "failed":
+        # A later one may be of a compensation, but only one has the error of the run.
+        failed = [row for row in rows if row.has_failed and row.value is not None]
+        error_class = run.reason.partition(":")[0]
+        return next((row for row in reversed(failed) if _is_of_class(row, error_class)), None)
     if any(PAUSE in wait.position for wait in waits):
         outcomes = [row for row in rows if row.value is not None and row.kind != "signal"]
         if outcomes and outcomes[-1].has_failed:
             return outcomes[-1]
     return None
+
+
+def _is_of_class(row: TimelineRow, error_class: str) -> bool:
+    return row.value is not None and row.value.first_line.startswith(error_class)
 
 
 def _attempts(rows: list[TimelineRow], failed: TimelineRow | None) -> int:

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._quoting import quoted
 from effactor_interpreters.durable.events import (
-    BEGIN_ANEW,
     CHILD_VERB,
     CRON,
     EXIT_SIGNAL,
     PERMIT_SIGNAL,
     PERMIT_STEP,
+    RESUMED,
     SUCCEEDED,
     JournalEntry,
     Reaction,
@@ -138,8 +138,6 @@ class TimelineBuilder:
         last_at = now
         for event in events:
             reaction = reaction_in(event.reaction)
-            if event.kind == "restart":
-                self._begin_anew(event.at)
             self.learn(event.at, reaction)
             self._add_event(event, reaction)
             last_at = event.at
@@ -148,11 +146,6 @@ class TimelineBuilder:
         for row in self._rows:
             row.is_different = row.position != "" and row.position == self._different_position
         return self._rows
-
-    def _begin_anew(self, at: float) -> None:
-        """The time for which a run lay failed is no part of the step that its restart repeats."""
-        for position, beginning in self._beginnings.items():
-            self._beginnings[position] = beginning._replace(at=at)
 
     def _begun_row(self, position: str, text: str, ended: float) -> TimelineRow:
         """Make the row of what has begun at a position. Its *text* serves if that is unknown."""
@@ -184,6 +177,8 @@ class TimelineBuilder:
         match event.kind:
             case "step":
                 return self._row_of_step(event)
+            case "set aside" if event.is_resumed_step:
+                return self._row_of_resumed_step(event)
             case "timer":
                 row = self._begun_row(event.key, "timer", event.at)
                 row.kind = "timer"
@@ -195,9 +190,6 @@ class TimelineBuilder:
                 return self._row_of_signal(event)
             case "cancel":
                 return TimelineRow("cancel", "", event.at, event.at, note="the run was cancelled")
-            case "restart":
-                note = event.what.removeprefix("restart ")
-                return TimelineRow("restart", "", event.at, event.at, note=note)
             case "start" | "end":
                 return None
 
@@ -214,12 +206,21 @@ class TimelineBuilder:
                 row.run = str(json.loads(event.body)["$ok"])
         return row
 
+    def _row_of_resumed_step(self, event: JournalEvent) -> TimelineRow:
+        row = self._begun_row(event.key, event.what, event.at)
+        row.has_failed = True
+        _set_value(row, event.body)
+        row.note = "has raised, and was resumed"
+        # The time for which the run was stuck is no part of the next attempt.
+        with suppress(ValueError, KeyError):
+            resumed_at = float(event.detail.removeprefix(RESUMED))
+            self._beginnings[event.key] = self._beginnings[event.key]._replace(at=resumed_at)
+        return row
+
     def _row_of_signal(self, event: JournalEvent) -> TimelineRow:
         entry = JournalEntry("", "signal", f"signal {event.key}")
         row = _row_of_entry(entry, event.at, event.at)
-        if row.kind != "signal" and event.body == BEGIN_ANEW:
-            row.note = "lost by the restart"
-        elif row.kind == "permit":
+        if row.kind == "permit":
             row.note = "granted"
         else:
             row.has_failed = row.kind == "child" and event.detail not in {SUCCEEDED, ""}

@@ -1,7 +1,7 @@
 """The engine of durable runs on SQLite and Postgres. Its tables are in storage/schema.sql.
 
 A run is a row with an `owner`, an `epoch` and a time to `wake`. There is one mechanism: a replica
-claims each run that has no owner and whose time has come. New runs, signals, timers, restarts and
+claims each run that has no owner and whose time has come. New runs, signals, timers, repairs and
 takeovers only set these columns. Each change of the owner raises the epoch, and each write of an
 owner checks it.
 
@@ -10,7 +10,7 @@ The modules with SQL have transactions, and do no I/O:
 - `run_ownership`: replicas join and leave, and claim and release runs.
 - `journal`: the owner of a run reads and stores its events.
 - `inbox`: any process sends signals and cancellations.
-- `commands`: any process creates, restarts, abandons and prunes runs.
+- `commands`: any process creates, repairs, terminates and prunes runs.
 - `children`: runs start runs, and get their exits.
 - `statuses`: any process reads what runs do.
 

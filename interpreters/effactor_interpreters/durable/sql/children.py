@@ -7,25 +7,21 @@ Invariants:
 
 * A child and its row are created together, so a repeated step finds both or neither.
 * The transaction that ends a child sends its exit, and marks it as no longer awaited. So the exit
-  reaches the parent once, also if the child is restarted and ends again.
-* A parent that is restarted does not start anew a child that an operator has restarted meanwhile.
+  reaches the parent once.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.events import BEGIN_ANEW, EXIT_SIGNAL
 from effactor_interpreters.durable.run_steps import exit_signal
-from effactor_interpreters.durable.sql import commands, inbox, statuses
+from effactor_interpreters.durable.sql import commands, inbox
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.restarts import RestartPlan
     from effactor_interpreters.durable.run_steps import RunToStart
     from effactor_interpreters.durable.sql.inbox import StoredItem
     from effactor_interpreters.storage.transactions import Transaction
@@ -38,11 +34,6 @@ _STOP_AWAITING: Final = """
 """
 _STOP_AWAITING_ALL: Final = """
     UPDATE effactor_children SET is_awaited = false WHERE parent = $1 AND is_awaited RETURNING child
-"""
-_LOCK_CHILD: Final = """
-    SELECT state FROM effactor_runs
-    WHERE id = $1 AND EXISTS (SELECT 1 FROM effactor_children WHERE child = $1 AND parent = $2)
-    {FOR_UPDATE}
 """
 
 
@@ -71,10 +62,7 @@ def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]
 
 
 def cancel(runs: Sequence[str], now: float) -> Transaction[list[StoredItem]]:
-    """Cancel those of these children whose exits are still awaited.
-
-    Any other has ended, and an operator may have restarted it since.
-    """
+    """Cancel those of these children whose exits are still awaited. Any other has ended."""
     sql = "SELECT child FROM effactor_children WHERE child = $1 AND is_awaited"
     awaited = yield from execute_many(sql, [(run,) for run in runs])
     return (yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now))
@@ -86,32 +74,14 @@ def cancel_all(parent: str, now: float) -> Transaction[None]:
     yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now)
 
 
+def is_awaited(child: str) -> Transaction[bool]:
+    """Tell whether a parent waits for a run."""
+    sql = "SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited"
+    return bool((yield from execute(sql, child)))
+
+
 def tell_parent(child: str, exit_body: str, now: float) -> Transaction[list[StoredItem]]:
     """Send the exit of a run that has just ended to its parent, if it has one that waits."""
     parents = yield from execute(_STOP_AWAITING, child)
     items = [NewItem(parent, "signal", exit_signal(child), exit_body) for [parent] in parents]
     return (yield from inbox.send_all(items, now))
-
-
-def rejoin(parent: str, plan: RestartPlan) -> Transaction[RestartPlan]:
-    """Change the plan of a restart, so that it waits again for children that were restarted."""
-    added: list[JournalEvent] = []
-    for event in plan.added:
-        body: str | None = event.body
-        if event.key.startswith(EXIT_SIGNAL) and body == BEGIN_ANEW:
-            body = yield from _present_exit(parent, event.key.removeprefix(EXIT_SIGNAL))
-        if body is not None:
-            added.append(event._replace(number=plan.cut + len(added), body=body))
-    return plan._replace(added=added)
-
-
-def _present_exit(parent: str, child: str) -> Transaction[str | None]:
-    """Return what the parent is to get for a child that had failed; None if that is yet to end."""
-    states = [state for [state] in (yield from execute(_LOCK_CHILD, child, parent))]
-    if states == ["succeeded"]:
-        outcomes = yield from statuses.outcomes([child])
-        return outcomes[child].exit_body
-    if states in (["running"], ["stuck"]):
-        yield from execute("UPDATE effactor_children SET is_awaited = true WHERE child = $1", child)
-        return None
-    return BEGIN_ANEW

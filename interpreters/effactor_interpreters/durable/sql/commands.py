@@ -1,14 +1,16 @@
-"""What any process may do to runs, besides sending to them: create, restart, abandon and prune."""
+"""What any process may do to runs, besides sending to them: create, repair, terminate and prune."""
 
 from __future__ import annotations
 
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.engine import StartedRun, not_failed
+from effactor_interpreters.durable.engine import StartedRun
+from effactor_interpreters.durable.held_exceptions import HeldException, refusal_of
 from effactor_interpreters.durable.sql.inbox import lock_run
 from effactor_interpreters.durable.sql.journal import (
     RunEnd,
+    answer,
     finish,
     start_event,
     write_events,
@@ -22,8 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.programs import ProgramCall
-    from effactor_interpreters.durable.restarts import RestartPlan
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
@@ -36,11 +38,16 @@ _INSERT_RUN: Final = """
     ON CONFLICT (id) DO NOTHING
     RETURNING id
 """
+# A replica may be replaying the run, and must not store what it finds.
 _REOPEN_RUN: Final = """
-    UPDATE effactor_runs SET state = 'running', reason = '', generation = generation + 1,
-        state_changed = $3, wake = {AT_MOST_NOW $3}
-    WHERE id = $1 AND state = 'failed' AND generation = $2
-    RETURNING 1
+    UPDATE effactor_runs SET state = 'running', state_changed = $2, reason = '', exception = '',
+        refused_by = '', crashes = 0, strikes = 0, owner = NULL, epoch = epoch + 1,
+        wake = {AT_MOST_NOW $2}
+    WHERE id = $1
+"""
+_NOTE_TERMINATION: Final = """
+    INSERT INTO effactor_terminations SELECT owner, id, epoch FROM effactor_runs
+    WHERE id = $1 AND owner IS NOT NULL
 """
 # A parent that may repeat the step that has started a run must find that run, or it starts twice.
 # One state and the order of the starts fit an index, so that young runs are not read.
@@ -61,7 +68,7 @@ _DELETE_OLD_RUNS: Final = """
 """
 _OLDEST_START: Final = """
     SELECT min(at) FROM effactor_runs JOIN effactor_events ON run = id AND n = 0
-    WHERE state IN ('running', 'stuck', 'failed')
+    WHERE state IN ('running', 'stuck')
 """
 
 
@@ -112,24 +119,27 @@ def create_or_wake(
     return creation
 
 
-def abandon(run: str, ending: Ending, now: float) -> Transaction[bool]:
-    """End a run if it is stuck; return whether it was."""
-    if (yield from lock_run(run)) != "stuck":
+def terminate(run: str, ending: Ending, now: float) -> Transaction[bool]:
+    """End a run, and leave word for its owner; return False if it has ended."""
+    if (yield from lock_run(run)) not in {"running", "stuck"}:
         return False
+    yield from execute(_NOTE_TERMINATION, run)
     sql = "SELECT coalesce(max(n) + 1, 0) FROM effactor_events WHERE run = $1"
     [[number]] = yield from execute(sql, run)
     yield from finish(RunEnd(run, ending, number, [], progress=None, may_have_inbox=True), now)
     return True
 
 
-def restart(run: str, plan: RestartPlan, generation: int, now: float) -> Transaction[None]:
-    """Cut the journal of a failed run, which was read in this *generation*, and wake the run."""
-    if not (yield from execute(_REOPEN_RUN, run, generation, now)):  # another operator was quicker
-        raise not_failed(run, "running")
-    reopened = [event.number for event in plan.reopened]
-    sql = "DELETE FROM effactor_events WHERE run = $1 AND (n >= $2 OR n {IN $3})"
-    yield from execute(sql, run, plan.cut, reopened)
-    yield from write_events(run, plan.reopened + plan.added)
+def repair(run: str, verb: Repair, now: float) -> Transaction[None]:
+    """Store what an operator says about a stuck run, and wake it; raise `ValueError` for others."""
+    state = yield from lock_run(run)
+    [[text]] = yield from execute("SELECT exception FROM effactor_runs WHERE id = $1", run)
+    held = HeldException.loads(text)
+    if state != "stuck" or (verb == "fail" and held is None):
+        raise refusal_of(verb, run, state)
+    if held is not None:
+        yield from answer(run, held, verb)
+    yield from execute(_REOPEN_RUN, run, now)
 
 
 def prune_some(before: float) -> Transaction[int]:
@@ -139,6 +149,7 @@ def prune_some(before: float) -> Transaction[int]:
     if runs:
         yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
         yield from checkpoints.delete_of_runs(runs)
+        yield from execute("DELETE FROM effactor_terminations WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_signal_keys WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE child {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE parent {IN $1}", runs)
@@ -148,7 +159,7 @@ def prune_some(before: float) -> Transaction[int]:
 def replies_needed_after(before: float) -> Transaction[float]:
     """Return the time up to which the replies of actors may be pruned, at the latest *before*.
 
-    A run that is unfinished, or that can be restarted, may repeat any message that it has sent.
+    A run that is unfinished may repeat any message that it has sent.
     """
     [[oldest]] = yield from execute(_OLDEST_START)
     if oldest is None:

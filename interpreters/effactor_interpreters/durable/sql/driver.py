@@ -7,8 +7,8 @@ Invariants:
   of a race are cancelled at once, as under `run_free`.
 * Under `run_free`, a step that never waits gives no timer a turn. So here, a due timer waits until
   each step has had its first turn. Only after a resume, timers come first.
-* A step at which the run was stuck is repeated with its key. The time of the repair does not count
-  against its timeout, or a retry would have its effect under a new key.
+* A step that this code could not perform is repeated with its key. The time of the repair does not
+  count against its timeout.
 * A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
   that it undoes.
 * While the store fails, the driver keeps its outcomes and retries, so a full disk repeats no step.
@@ -36,6 +36,7 @@ from effactor_interpreters.durable.run_steps import EngineStep
 from effactor_interpreters.durable.sql import children, inbox, journal
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.step_errors import StepStuck
 
@@ -183,6 +184,11 @@ class SqlDriver:
     def leave(self) -> None:
         """Start no more steps, and suspend the run when those in flight have ended."""
         self._is_leaving = True
+        self._changed.set()
+
+    def drop(self) -> None:
+        """Cancel the steps of a run that was terminated, and raise `LostRun`."""
+        self._stop_with(LostRun(self.run))
         self._changed.set()
 
     async def drive(self, events: list[JournalEvent], *, is_resumed: bool) -> str:
@@ -505,6 +511,8 @@ class SqlDriver:
                 await observer.before_step(self.run, step)
             if not self._is_leaving:
                 outcome = await self._host.retrying(self.run, partial(self._attempt, step))
+                for observer in self._environment.observers:
+                    outcome = await observer.after_step(machine, step, outcome)
                 # A step that was canceled may still return. Its outcome is not needed.
                 if self._tasks.pop(step.position, None) is not None:
                     machine.complete(step.position, outcome, self._host.now())

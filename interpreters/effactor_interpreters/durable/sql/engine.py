@@ -11,25 +11,23 @@ from effactor._quoting import quoted
 from effactor.errors import RunSuspended, StoreFailed
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.engine import RunSnapshot, not_failed
+from effactor_interpreters.durable.engine import RunSnapshot
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.restarts import plan_restart
 from effactor_interpreters.durable.sql import (
-    children,
     commands,
+    engine_steps,
     inbox,
     journal,
     run_ownership,
     statuses,
 )
-from effactor_interpreters.durable.sql.engine_steps import end_by_force
 from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.replica import RETRY_PAUSE, Replica
 from effactor_interpreters.durable.sql.replica_leases import SimulatedLease
 from effactor_interpreters.durable.sql.results import Results
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED
-from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.durable.state_machine import TERMINATED, Ending
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.postgres import PostgresDatabase
 
@@ -43,6 +41,7 @@ if TYPE_CHECKING:
         RunStatus,
         StartedRun,
     )
+    from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.sql.inbox import InboxItem
     from effactor_interpreters.durable.sql.journal import Page
@@ -52,7 +51,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.replicas import ReplicaState
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.store import Store
-    from effactor_interpreters.storage.transactions import Transaction
 
 A = TypeVar("A")
 
@@ -335,21 +333,10 @@ class SqlEngine:
 
     # ------------------------------------------------------------ changing runs
 
-    async def restart(self, run: str, at: int | None, store: Store | None) -> None:
-        """Continue a failed run."""
-        page = await self.events(run)
-        end = page.events[-1] if page.events else None
-        if end is None or end.kind != "end" or end.key != "failed":
-            raise not_failed(run, (await self.status(run)).state)
-        steps = await self.database.read(partial(checkpoints.steps_of_run, run))
-        seed = self._world.identity()
-        plan = plan_restart(run, page.events, at, seed=seed, now=self.now(), with_checkpoints=steps)
-
-        def restart() -> Transaction[None]:
-            rejoined = yield from children.rejoin(run, plan)
-            yield from commands.restart(run, rejoined, page.generation, self.now())
-
-        await self.database.write(restart)
+    async def repair(self, run: str, repair: Repair) -> None:
+        """Resume or fail a stuck run."""
+        with self._naming_unknown_runs():
+            await self.database.write(lambda: commands.repair(run, repair, self.now()))
         self.database.hints.send(DUE)
 
     async def signal(
@@ -374,17 +361,19 @@ class SqlEngine:
             self.database.hints.send(DUE)
         return delivery.is_stored
 
-    async def abandon(self, run: str) -> bool:
-        """End a run as cancelled if it is stuck; return whether it was."""
+    async def terminate(self, run: str) -> bool:
+        """End a run as cancelled, without its finalizers; return False if it has ended."""
         values = self._environment.programs.values
-        ending = Ending("cancelled", "", values.dumps_exit(Interrupted()))
+        ending = Ending("cancelled", TERMINATED, values.dumps_exit(Interrupted()))
         with self._naming_unknown_runs():
-            was_stuck = await self.database.write(
-                lambda: end_by_force(run, ending, values, self.now())
+            is_terminated = await self.database.write(
+                lambda: engine_steps.terminate(run, ending, values, self.now())
             )
+        if is_terminated and self.replica is not None:
+            self.replica.drop(run)  # other replicas learn of it when they poll
         self.database.hints.send(DUE)
         self.database.hints.send(ENDED)
-        return was_stuck
+        return is_terminated
 
     async def prune(self, seconds: float, store: Store | None) -> int:
         """Delete old ended runs, and old replies in *store*; return the number of runs.
@@ -443,6 +432,10 @@ class SqlEngine:
     async def limit_waits(self) -> permits.LimitWaits:
         """Say how many wait for the permit of a limit, and for how long."""
         return await self.database.read(partial(permits.waits, self.now()))
+
+    async def stuck_permits(self) -> int:
+        """Count the permits that stuck runs hold."""
+        return await self.database.read(statuses.stuck_permits)
 
     async def unfinished_ids(self) -> list[str]:
         """List the runs that are running or stuck; the oldest first."""

@@ -232,9 +232,9 @@ class EngineSteps:
         return _CommittedSteps(outcomes, arrivals)
 
 
-def end_by_force(run: str, ending: Ending, values: Values, now: float) -> Transaction[bool]:
-    """End a run if it is stuck, and do what its finalizers would; return whether it was stuck."""
-    if not (yield from commands.abandon(run, ending, now)):
+def terminate(run: str, ending: Ending, values: Values, now: float) -> Transaction[bool]:
+    """End a run, and release its permits and relatives; return False if it has ended."""
+    if not (yield from commands.terminate(run, ending, now)):
         return False
     grants = yield from permits.give_back_all(run, now)
     yield from _send_permits(grants, values, now)

@@ -162,6 +162,12 @@ def deliver(item: NewItem, key: str | None, now: float) -> Transaction[DeliveryO
     return DeliveryOutcome(is_stored=True, number=number)
 
 
+def has_cancellation(run: str) -> Transaction[bool]:
+    """Tell whether a cancellation waits in the inbox of a run."""
+    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND kind = 'cancel' LIMIT 1"
+    return bool((yield from execute(sql, run)))
+
+
 def read_items(run: str, after: int = 0) -> Transaction[list[InboxItem]]:
     """Read the items that follow the one of this number, the oldest first."""
     items: list[InboxItem] = []

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
@@ -23,6 +23,7 @@ from effactor_interpreters.storage.transactions import as_text, execute, execute
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from effactor_interpreters.durable.held_exceptions import HeldException, Repair
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.sql.run_ownership import Ownership
     from effactor_interpreters.durable.state_machine import Ending
@@ -60,6 +61,10 @@ _WRITE_EVENT_AS_OWNER: Final = f"""
     {_UNLESS_SETTLED}
     RETURNING (SELECT inbox_count FROM effactor_runs WHERE id = $1)
 """  # noqa: S608 - of constants
+_ANSWER_EVENT: Final = """
+    UPDATE effactor_events SET kind = $3, detail = $4, reaction = $5
+    WHERE run = $1 AND n = $2 AND NOT is_settled
+"""
 _SET_WAITS: Final = """
     UPDATE effactor_events SET waits = $2
     WHERE run = $1 AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
@@ -67,7 +72,7 @@ _SET_WAITS: Final = """
 _UPDATE_RUN: Final = """
     UPDATE effactor_runs SET inbox_read = $5, progress = coalesce($6, progress),
         state_changed = CASE WHEN state = 'running' THEN state_changed ELSE $7 END,
-        state = 'running', reason = '', difference = '', refused_by = '',
+        state = 'running', reason = '', difference = '', exception = '', refused_by = '',
         crashes = CASE WHEN $8 THEN 0 ELSE crashes END,
         strikes = CASE WHEN $8 THEN 0 ELSE strikes END
     WHERE id = $1 AND owner = $2 AND epoch = $3 AND generation = $4
@@ -76,7 +81,7 @@ _UPDATE_RUN: Final = """
 _END_RUN: Final = """
     UPDATE effactor_runs SET state = $2, state_changed = $3, reason = $4, difference = '',
         progress = coalesce($5, progress), owner = NULL, epoch = epoch + 1, wake = NULL,
-        refused_by = '', crashes = 0, strikes = 0
+        exception = '', refused_by = '', crashes = 0, strikes = 0
     WHERE id = $1
 """
 _LOCK_AS_OWNER: Final = """
@@ -120,7 +125,7 @@ class Page(NamedTuple):
 
     Attributes:
         events: Empty if there are no more.
-        generation: It grows when `Again` or a restart replaces events.
+        generation: It grows when `Again` replaces events.
         is_last: Whether the journal has no later events.
     """
 
@@ -203,7 +208,17 @@ def append(update: RunUpdate, now: float, *, is_harmless: bool) -> Transaction[i
 def store_last_events(update: RunUpdate) -> Transaction[None]:
     """Store the events up to the one at which a run got stuck, so that no outcome is lost."""
     yield from _lock_as_owner(update)
-    yield from _store(update)
+    if update.events:
+        yield from _store(update)
+
+
+def answer(run: str, held: HeldException, answer: Repair | Literal["cancel"]) -> Transaction[None]:
+    """Change the event at which a run is stuck. The row of the run is locked."""
+    page = yield from read_page(run, held.event - 1, limit=1)
+    for event in page.events:
+        answered = held.answered(event, answer)
+        changes = (answered.kind, answered.detail, answered.reaction)
+        yield from execute(_ANSWER_EVENT, run, held.event, *changes)
 
 
 def continue_as_new(
@@ -261,11 +276,11 @@ class RunEnd(NamedTuple):
 def finish(
     ended: RunEnd, now: float, unstored: Sequence[JournalEvent] = ()
 ) -> Transaction[list[str]]:
-    """End a run, by its owner or by force; return the names of all signals that it has not read."""
+    """End a run, by its owner or by `terminate`; return the names of all its unread signals."""
     run = ended.run
     events: list[JournalEvent] = []
     if ended.may_have_inbox:
-        # They stay in the journal, where an operator sees them, and a restart delivers them.
+        # They stay in the journal, where an operator sees them.
         items = yield from read_items(run)
         signals = [item for item in items if item.kind == "signal"]
         for number, item in enumerate(signals, ended.number):

@@ -17,8 +17,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
 from effactor._quoting import error_text, quoted
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.sql import commands, journal, run_ownership
+from effactor_interpreters.durable.sql import children, commands, inbox, journal, run_ownership
 from effactor_interpreters.durable.sql.driver import CLOCK_ERROR, Evicted, SqlDriver
 from effactor_interpreters.durable.sql.engine_steps import EngineSteps
 from effactor_interpreters.durable.sql.polling import Poller
@@ -64,6 +65,14 @@ def _seconds_when_crowded(history: int) -> float:
     A parent's own children crowd the replica. If it left at once, each exit would replay it.
     """
     return 0.0 if history <= _SHORT_HISTORY else history * _CROWDED_SECONDS_PER_EVENT
+
+
+def _cancel_in_its_place(raised: RunRaised) -> Transaction[bool]:
+    """Let a cancellation that waits in the inbox replace an exception; return whether one does."""
+    if not raised.held.is_interruptible or not (yield from inbox.has_cancellation(raised.id)):
+        return False
+    yield from journal.answer(raised.id, raised.held, "cancel")
+    return True
 
 
 class _OwnedRun(NamedTuple):
@@ -209,6 +218,8 @@ class Replica:
         news = await self.database.read(partial(run_ownership.news, self.lease.name))
         for run, count in news.inbox_counts.items():
             self.item_arrived(run, count)
+        if news.has_terminations:
+            await self._drop_terminated()
         if news.next_wake is None or self._is_leaving or not self.lease.is_valid():
             return math.inf
         seconds = news.next_wake - self.now()
@@ -228,6 +239,18 @@ class Replica:
         # More runs may be due than one claim takes.
         self._poller.poll_now()
         return math.inf
+
+    async def _drop_terminated(self) -> None:
+        take = partial(run_ownership.take_terminations, self.lease.name)
+        for ownership in await self.database.write(take, is_one_statement=True):
+            owned = self._runs.get(ownership.run)
+            if owned is not None and owned.driver.claim.ownership == ownership:
+                owned.driver.drop()
+
+    def drop(self, run: str) -> None:
+        """Cancel the steps of a run that was terminated, if it is in memory here."""
+        if run in self._runs:
+            self._runs[run].driver.drop()
 
     @property
     def _room(self) -> int:
@@ -359,7 +382,7 @@ class Replica:
                 async with self.replaying:
                     read_all = partial(journal.read_events, self.database, run, page)
                     page = await self.retrying(run, read_all)
-        # An operator has ended the run by force since the claim.
+        # An operator has terminated the run since the claim.
         if page.events and page.events[-1].kind == "end":
             with_fence = partial(self.database.write, partial(run_ownership.fence, claim.ownership))
             await self.retrying(run, with_fence)
@@ -387,9 +410,10 @@ class Replica:
         """Store what the run has done, and leave it to replicas with other code."""
         update = driver.take_update()
 
-        def refuse() -> Transaction[bool]:
-            if update.events:
-                yield from journal.store_last_events(update)
+        def refuse() -> Transaction[run_ownership.Refusal | None]:
+            yield from journal.store_last_events(update)
+            if isinstance(error, RunRaised) and (yield from _cancel_in_its_place(error)):
+                return None
             owned = update.ownership
             seen = driver.inbox_count
             return (
@@ -399,19 +423,31 @@ class Replica:
             )
 
         try:
-            is_stuck = await self.retrying(driver.run, partial(self.database.write, refuse))
+            if isinstance(error, RunRaised):
+                error = await self._with_boundary(error)
+            refusal = await self.retrying(driver.run, partial(self.database.write, refuse))
         except LostRun:
+            refusal = None
+        if refusal is None:
             await self._release(driver, self.now())
             return
-        if is_stuck:
+        if isinstance(error, RunRaised):
+            if refusal.is_new_exception:
+                error.report(self.environment.metrics)
+        elif refusal.is_last:
             LOG.error("%s", error)
-            self._results.fail(driver.run, error)
         else:
             text = "this replica leaves the run %s to others: %s"
             LOG.warning(text, quoted(driver.run), error.reason)
+        if refusal.is_last:
+            self._results.fail(driver.run, error)
         self._forget(driver)
         self.database.hints.send(DUE)
         self.database.hints.send(ENDED)
+
+    async def _with_boundary(self, raised: RunRaised) -> RunRaised:
+        read = partial(self.database.read, partial(children.is_awaited, raised.id))
+        return raised.of_child_run() if await self.retrying(raised.id, read) else raised
 
     # ------------------------------------------------------------ as the `RunHost` of drivers
 

@@ -8,7 +8,8 @@ Invariants:
 * A run has at most one owner, and each change of its owner raises its epoch.
 * A released run wakes at once if its inbox has an item that its owner has not seen.
 * A run becomes stuck only when each living replica has refused it. A new replica tries it again.
-* The process that makes a run stuck logs an error.
+  An exception makes it stuck at once, because only the process that has met it has its frames.
+* The process that makes a run stuck logs an error. An exception is logged once.
 
 Rejected: advisory locks of a session instead of leases. A paused process keeps them, and a pooler
 breaks them.
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.held_exceptions import HeldException, RunRaised
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.storage.transactions import as_text, execute, lock
 
@@ -67,7 +69,7 @@ _MARK_STUCK: Final = f"""
         state_changed = CASE WHEN state = 'stuck' THEN state_changed ELSE $1 END
     WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND refused_by <> ''
         AND {ALL_HAVE_REFUSED}
-    RETURNING id, reason, difference
+    RETURNING id, reason, difference, exception
 """  # noqa: S608 - of constants
 _IS_FOR_ME: Final = "owner IS NULL AND refused_by NOT LIKE '%' || $1 || '%'"
 _CLAIM: Final = f"""
@@ -80,13 +82,16 @@ _CLAIM: Final = f"""
     RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
         progress, state <> 'running' OR refused_by <> '' OR reason <> ''
 """  # noqa: S608 - of constants
-# The row without an id has the next `wake`; each other row has the count of an inbox.
+# The row without an id has the next `wake`; each other row has the count of an inbox, or else
+# says by a count of 0 that the run was terminated.
 _NEWS: Final = f"""
     SELECT NULL, (
         SELECT wake FROM effactor_runs WHERE {_IS_FOR_ME} AND wake IS NOT NULL ORDER BY wake LIMIT 1
     )
     UNION ALL
     SELECT id, inbox_count FROM effactor_runs WHERE owner = $1 AND inbox_count > inbox_read
+    UNION ALL
+    SELECT run, 0 FROM effactor_terminations WHERE owner = $1
 """  # noqa: S608 - of constants
 _OLDEST_DUE: Final = """
     SELECT (SELECT min(wake) FROM effactor_runs WHERE owner IS NULL AND wake > 0),
@@ -102,7 +107,7 @@ _RELEASE: Final = """
 _REFUSE: Final = """
     UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = $2, refused_by = $3,
         state_changed = CASE WHEN state = $4 THEN state_changed ELSE $5 END,
-        state = $4, reason = $6, difference = $7,
+        state = $4, reason = $6, difference = $7, exception = $9,
         crashes = CASE WHEN $8 THEN crashes ELSE 0 END,
         strikes = CASE WHEN $8 THEN strikes ELSE 0 END
     WHERE id = $1
@@ -163,10 +168,24 @@ class News(NamedTuple):
     Attributes:
         next_wake: The earliest time of a run that it may claim; None if there is none.
         inbox_counts: By id, for those of its own runs whose inboxes have new items.
+        has_terminations: Whether `take_terminations` has any for it.
     """
 
     next_wake: float | None
     inbox_counts: dict[str, int]
+    has_terminations: bool
+
+
+class Refusal(NamedTuple):
+    """What has come of `refuse`.
+
+    Attributes:
+        is_last: Whether no replica is left to try the run.
+        is_new_exception: Whether the run has stopped at an exception that nobody has reported.
+    """
+
+    is_last: bool
+    is_new_exception: bool
 
 
 # ---------------------------------------------------------------- replicas
@@ -229,11 +248,15 @@ def leave(name: str, now: float, *, is_orderly: bool) -> Transaction[list[RunStu
 
 def _mark_stuck(now: float) -> Transaction[list[RunStuck]]:
     rows = yield from execute(_MARK_STUCK, now)
-    return [stuck_error(*row) for row in sorted(map(tuple, rows))]
+    errors = [stuck_error(*row) for row in sorted(map(tuple, rows))]
+    return [error for error in errors if not isinstance(error, RunRaised)]  # which are logged
 
 
-def stuck_error(run: str, reason: str, difference: str) -> RunStuck:
+def stuck_error(run: str, reason: str, difference: str, exception: str) -> RunStuck:
     """Make the error of a stuck run from the columns of its row."""
+    held = HeldException.loads(exception)
+    if held is not None:
+        return RunRaised(run, held)
     return RunStuck(run, reason, **json.loads(difference or "{}"))
 
 
@@ -264,7 +287,14 @@ def news(name: str) -> Transaction[News]:
     """Poll for a replica. It is one statement, which uses only indexes."""
     rows = yield from execute(_NEWS, name)
     [next_wake] = [value for run, value in rows if run is None]
-    return News(next_wake, {run: int(value) for run, value in rows if run is not None})
+    counts = {run: int(value) for run, value in rows if run is not None}
+    return News(next_wake, counts, has_terminations=0 in counts.values())
+
+
+def take_terminations(name: str) -> Transaction[list[Ownership]]:
+    """Return, once, the runs that were terminated while a replica had them. It is one statement."""
+    sql = "DELETE FROM effactor_terminations WHERE owner = $1 RETURNING run, owner, epoch"
+    return [Ownership(*row) for row in (yield from execute(sql, name))]
 
 
 def due_runs() -> Transaction[DueRuns]:
@@ -299,23 +329,29 @@ def release(
 
 def refuse(
     ownership: Ownership, error: RunStuck, inbox_read: int, now: float, *, is_suspect: bool
-) -> Transaction[bool]:
-    """Release a run that this code cannot continue; return whether no replica is left to try.
+) -> Transaction[Refusal]:
+    """Release a run that this code cannot continue.
 
     One that *is_suspect* keeps its count of crashes, so that the others refuse it, too.
     """
     yield from lock(_REPLICAS)
     yield from fence(ownership)
-    sql = "SELECT state, refused_by, inbox_count FROM effactor_runs WHERE id = $1"
-    [[state, refused_by, inbox_count]] = yield from execute(sql, ownership.run)
+    sql = "SELECT state, refused_by, inbox_count, exception FROM effactor_runs WHERE id = $1"
+    [[state, refused_by, inbox_count, exception]] = yield from execute(sql, ownership.run)
     living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
     # Replicas that are gone drop out of the list.
     refusers = living & {ownership.owner, *refused_by.split()}
     is_stuck = refusers == living
-    if is_stuck:
+    held = error.held if isinstance(error, RunRaised) else None
+    is_new_exception = held is not None and not held.is_like(HeldException.loads(exception))
+    if held is None:
+        exception = ""
+    elif is_new_exception:  # otherwise the stored one has the frames of the step
+        exception = held.dumps()
+    if is_stuck or held is not None:
         state = "stuck"
     difference = ""
-    if error.position or error.stored:
+    if held is None and (error.position or error.stored):
         fields = {"position": error.position, "stored": error.stored, "found": error.found}
         difference = to_json(fields)
     if inbox_count > inbox_read:
@@ -333,8 +369,9 @@ def refuse(
         as_text(error.reason),
         difference,
         is_suspect,
+        exception,
     )
-    return is_stuck
+    return Refusal(is_stuck, is_new_exception)
 
 
 def wake_up(run: str, now: float) -> Transaction[bool]:

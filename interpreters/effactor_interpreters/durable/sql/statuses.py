@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 
 from effactor.errors import RunStuck
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.engine import RunStatus, State, decode_progress
+from effactor_interpreters.durable.engine import RunStatus, State, decode_progress, with_exception
 from effactor_interpreters.durable.events import RunWait
+from effactor_interpreters.durable.held_exceptions import HeldException
+from effactor_interpreters.durable.run_steps import exit_signal, signal_text
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.journal import UNREAD
 from effactor_interpreters.durable.sql.run_ownership import ALL_HAVE_REFUSED, stuck_error
@@ -24,12 +27,15 @@ if TYPE_CHECKING:
 
 _LISTED_UNREAD: Final = 20
 _LISTED_CHILDREN: Final = 20
+_CHILD: Final = "child run "  # in the text of a wait
 
 _WITH_LAST_EVENT: Final = """
     LEFT JOIN effactor_events ON run = id
         AND n = (SELECT max(n) FROM effactor_events AS any_event WHERE any_event.run = id)
 """
-_STATUS_COLUMNS: Final = "id, call, state, started, at, waits, reason, progress, inbox_count"
+_STATUS_COLUMNS: Final = (
+    "id, call, state, started, at, waits, reason, progress, exception, inbox_count"
+)
 _READ_STATUS: Final = f"""
     SELECT {_STATUS_COLUMNS} FROM effactor_runs {_WITH_LAST_EVENT} WHERE id = $1
 """  # noqa: S608 - of constants
@@ -43,13 +49,21 @@ _READ_CHILDREN: Final = """
         started, id
     LIMIT $2
 """
+_READ_STUCK_CHILDREN: Final = """
+    SELECT child FROM effactor_children JOIN effactor_runs ON id = child
+    WHERE parent {IN $1} AND is_awaited AND state = 'stuck'
+"""
+_COUNT_STUCK_PERMITS: Final = """
+    SELECT count(*) FROM effactor_runs JOIN effactor_tickets ON run = id
+    WHERE state = 'stuck' AND usable_at IS NOT NULL
+"""
 _COUNT_CHILDREN: Final = """
     SELECT state, count(*) FROM effactor_children JOIN effactor_runs ON id = child
     WHERE parent = $1 GROUP BY state ORDER BY state
 """
 # A stuck run counts only if no replica is about to try it again.
 _READ_OUTCOMES: Final = f"""
-    SELECT id, state, reason, difference,
+    SELECT id, state, reason, difference, exception,
         state = 'stuck' AND owner IS NULL AND {ALL_HAVE_REFUSED},
         CASE WHEN state NOT IN ('running', 'stuck') THEN
             (SELECT body FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT 1)
@@ -74,10 +88,10 @@ def outcomes(runs: list[str]) -> Transaction[dict[str, RunOutcome]]:
     """Read the outcomes of runs by their ids. Unknown ids are left out."""
     by_id: dict[str, RunOutcome] = {}
     rows = yield from execute(_READ_OUTCOMES, runs)
-    for run, state, reason, difference, is_stuck, exit_body in rows:
+    for run, state, reason, difference, exception, is_stuck, exit_body in rows:
         error = None
         if is_stuck:
-            error = stuck_error(run, reason, difference)
+            error = stuck_error(run, reason, difference, exception)
         elif exit_body is None and state not in {"running", "stuck"}:
             error = RunStuck(run, "it has ended, but its journal is damaged; restore the database")
         by_id[run] = RunOutcome(exit_body, error)
@@ -131,15 +145,30 @@ def _statuses_of(rows: Sequence[Row], values: Values) -> Transaction[list[RunSta
     if with_inbox:
         for run, name in (yield from execute(_READ_SIGNAL_NAMES, with_inbox)):
             signals_in_inbox.setdefault(run, []).append(name)
-    return [_status_of(row, signals_in_inbox.get(row[0], []), values) for row in rows]
+    listed = [_status_of(row, signals_in_inbox.get(row[0], []), values) for row in rows]
+    return (yield from _naming_stuck_children(listed))
+
+
+def _naming_stuck_children(listed: list[RunStatus]) -> Transaction[list[RunStatus]]:
+    """Say in the waits of parents which of their children are stuck."""
+    parents = [each.id for each in listed if any(_CHILD in wait for wait in each.waits)]
+    if not parents:
+        return listed
+    rows = yield from execute(_READ_STUCK_CHILDREN, parents)
+    stuck = {signal_text(exit_signal(child)) for [child] in rows}
+
+    def named(wait: str) -> str:
+        return f"{wait}, which is stuck" if wait in stuck else wait
+
+    return [replace(each, waits=tuple(map(named, each.waits))) for each in listed]
 
 
 def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStatus:
-    run, call, state, started, changed, waits_json, reason, progress, _inbox_count = row
+    run, call, state, started, changed, waits_json, reason, progress, exception, _inbox_count = row
     entries = [RunWait(*fields) for fields in json.loads(waits_json or "[]")]
     unread = [entry.text for entry in entries if entry.kind == UNREAD] + signals_in_inbox
     names = [name for name in dict.fromkeys(unread) if not is_reserved(name)]
-    return RunStatus(
+    run_status = RunStatus(
         run,
         call,
         state,
@@ -151,6 +180,8 @@ def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStat
         progress=decode_progress(progress, values),
         unread_signals=tuple(names[:_LISTED_UNREAD]),
     )
+    held = HeldException.loads(exception) if state == "stuck" else None
+    return run_status if held is None else with_exception(run_status, held)
 
 
 class ChildRun(NamedTuple):
@@ -190,6 +221,12 @@ def counts() -> Transaction[dict[str, int]]:
     """Count the runs in each state."""
     rows = yield from execute("SELECT state, count(*) FROM effactor_runs GROUP BY state")
     return dict.fromkeys(get_args(State), 0) | {row[0]: row[1] for row in rows}
+
+
+def stuck_permits() -> Transaction[int]:
+    """Count the permits that stuck runs hold."""
+    [[count]] = yield from execute(_COUNT_STUCK_PERMITS)
+    return int(count)
 
 
 def unfinished_ids() -> Transaction[list[str]]:

@@ -104,13 +104,6 @@ def _warn_once(path: str) -> None:
     )
 
 
-async def steps_with_checkpoints(
-    connection: TemporalConnection, database: Database, run: str
-) -> list[str]:
-    """List the positions of the steps of a run that have checkpoints."""
-    return await database.read(partial(checkpoints.steps_of_run, _prefix(connection) + run))
-
-
 async def prune_checkpoints(
     connection: TemporalConnection, database: Database, before: float, deleted: Container[str]
 ) -> None:

@@ -8,6 +8,7 @@ Invariants:
 * A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
   that it undoes.
 * A run is stuck as long as one of its steps cannot be performed. No timer fires meanwhile.
+* An exception that nothing catches is stored with its event. Later news waits in the inbox.
 * An effect whose outcome cannot be stored is repeated only by a worker that was started later.
 """
 
@@ -19,15 +20,16 @@ from typing import TYPE_CHECKING, Final, final
 
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
+from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.engine import take_turns
 from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.performer import StepOutcome
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
     ReturnPermit,
     StartRun,
     TakePermit,
-    exit_signal,
     run_to_start,
     succeeded,
 )
@@ -37,9 +39,11 @@ from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import (
     IN_JOURNAL,
+    LISTED_UNREAD,
     START,
     CancelNews,
     DecidedEvent,
+    RepairNews,
     SignalNews,
     StartNews,
     StepNews,
@@ -48,13 +52,16 @@ from effactor_interpreters.durable.temporal.workflow_state import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from effactor_interpreters.durable.engine import Environment
+    from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.step_codec import StepCodec
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.durable.temporal.history import PendingStep
     from effactor_interpreters.durable.temporal.limits import StoredLimits
-    from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
+    from effactor_interpreters.durable.temporal.workflow_state import News, WorkflowState
     from effactor_interpreters.storage.database import Database
 
 _MAX_LOSSES: Final = 5  # workers that are lost during one step, before its run is stuck
@@ -83,6 +90,7 @@ class WorkerState:
         database: That of its store, or None.
         refused: The keys of the steps that this code cannot perform.
         errors: What the latest failed steps have raised here, by key. Frames cannot be stored.
+        stuck: The runs that this worker knows to be stuck at an exception, with their permits.
         replaying: Is held for one slice of a replay, so the loop has a turn between any two.
     """
 
@@ -94,6 +102,7 @@ class WorkerState:
     database: Database | None = None
     refused: set[str] = field(default_factory=set[str])
     errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
+    stuck: dict[str, int] = field(default_factory=dict[str, int])
     replaying: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def remember_error(self, key: str, error: BaseException) -> None:
@@ -116,12 +125,15 @@ class Decider:
     """Decides for one workflow, and keeps its machine from one decision to the next.
 
     Attributes:
+        run: Its id.
         machine: None before the first decision, and after an error.
+        raised: The exception at which the last decision has newly found the run stuck, or None.
     """
 
     def __init__(self, run: str, worker: WorkerState, *, is_silent: bool = False) -> None:
         self.machine: Machine | None = None
-        self._run = run
+        self.raised: RunRaised | None = None
+        self.run: Final = run
         self._worker = worker
         self._is_silent = is_silent
         # The count and the time of its last decision. Another worker's may be stored instead.
@@ -129,6 +141,8 @@ class Decider:
         self._decided_at = 0.0
         self._steps: dict[str, DurableStep] = {}  # that are open, by position
         self._sources: dict[int, str] = {}  # the id of the news of each new event, by its number
+        self._fed: list[str] = []  # the ids of the news that the machine has got for this decision
+        self._cancelled_children: list[str] = []  # in this decision
 
     def close(self) -> None:
         """Forget the machine; no finalizer runs."""
@@ -137,7 +151,9 @@ class Decider:
         self.machine = None
 
     async def decide(self, state: WorkflowState, now: float) -> WorkflowDecision:
-        """Decide about all news of a workflow, or raise `RunStuck`."""
+        """Decide about all news of a workflow, or raise `RunStuck` if this code does not fit."""
+        self.raised = None
+        self._cancelled_children = []
         try:
             machine = await self.feed(state, now)
             is_held = await self._are_timers_held(machine, state, now)
@@ -145,9 +161,16 @@ class Decider:
                 for timer in machine.timers.due_by(now):
                     machine.fire(timer, now)
             decision = self._conclude(machine, state, now, is_held=is_held)
+        except RunRaised as raised:
+            decision = self._hold(raised, state, now)
+            self.close()
         except BaseException:
             self.close()
             raise
+        if decision.held is None:
+            self._worker.stuck.pop(self.run, None)
+        else:
+            self._worker.stuck[self.run] = len(decision.held.limits)
         self._decisions = state.decisions + 1
         self._decided_at = now
         return decision
@@ -158,10 +181,13 @@ class Decider:
         """Bring the machine up to date with the journal and the news, or raise `RunStuck`."""
         machine = self.machine
         self._sources = {}
+        self._fed = []
         if machine is None or not self._is_up_to_date(state):
             machine = await self._replayed(state, now)
         for news_id, news in state.inbox.items():
             number = machine.next_number
+            self._sources[number] = news_id
+            self._fed.append(news_id)
             if isinstance(news, SignalNews):
                 machine.signal(news.name, news.body, now, news.link, is_foreign=news.is_foreign)
             elif isinstance(news, CancelNews):
@@ -169,8 +195,8 @@ class Decider:
             elif isinstance(news, StepNews) and _is_outcome(state, news):
                 self._complete(machine, news, now)
             # News that the machine has ignored has made no event.
-            if machine.next_number > number:
-                self._sources[number] = news_id
+            if machine.next_number == number:
+                del self._sources[number]
         self._update_steps(machine)
         for step in self._steps.values():
             if step.position in state.inbox:
@@ -185,13 +211,14 @@ class Decider:
     async def _replayed(self, state: WorkflowState, now: float) -> Machine:
         self.close()
         self._steps = {}
-        journal = state.journal
+        journal = _answered_journal(state)
         start = state.inbox.get(START)
         if isinstance(start, StartNews):
             journal = [JournalEvent(0, now, "start", start.name, body=start.body)]
             self._sources[0] = START
+            self._fed.append(START)
         environment = self._worker.environment
-        self.machine = Machine(self._run, environment, journal, is_silent=self._is_silent)
+        self.machine = Machine(self.run, environment, journal, is_silent=self._is_silent)
         await take_turns(self.machine.replay(), self._worker.replaying)
         self._update_steps(self.machine)
         return self.machine
@@ -199,7 +226,8 @@ class Decider:
     def _complete(self, machine: Machine, news: StepNews, now: float) -> None:
         step = self._steps.get(news.position)
         error = None if step is None else self._worker.errors.pop(step.key, None)
-        machine.complete(news.position, StepOutcome(news.body, error, news.has_progress), now)
+        traceback = news.traceback if error is None else ""
+        machine.complete(news.position, StepOutcome(news.body, error, traceback), now)
 
     def _update_steps(self, machine: Machine) -> None:
         machine.take_cancelled()
@@ -215,16 +243,16 @@ class Decider:
             return
         reason = self._worker.environment.performer.why_not_performable(step.operation)
         if reason:
-            raise RunStuck(self._run, reason)
+            raise RunStuck(self.run, reason)
         if news.fate == "unstorable" and self._worker.opened_at <= news.at:
-            raise RunStuck(self._run, news.body)
+            raise RunStuck(self.run, news.body)
         if news.fate == "refused" and step.key in self._worker.refused and not _is_retried(state):
-            raise RunStuck(self._run, news.body)
+            raise RunStuck(self.run, news.body)
         if _losses(state, news) >= _MAX_LOSSES:
             raise RunStuck(
-                self._run,
+                self.run,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
-                "be the cause; mend that, then send the run any signal to try again, or cancel it",
+                "be the cause; mend that, then resume the run, or terminate it",
             )
 
     # ------------------------------------------------------------ timers
@@ -249,7 +277,7 @@ class Decider:
         if not running:
             return False
         # Only the server knows whether these steps have begun, and whether they block.
-        reader = await WorkflowReader.of(self._worker.connection, self._run)
+        reader = await WorkflowReader.of(self._worker.connection, self.run)
         pending = await reader.pending_steps()
         for position in running:
             step = pending.get(position)
@@ -268,11 +296,10 @@ class Decider:
         self, machine: Machine, state: WorkflowState, now: float, *, is_held: bool
     ) -> WorkflowDecision:
         # Some steps end at once, and the program may then begin others.
-        cancelled_children: list[str] = []
         while True:
             self._update_steps(machine)
             number = machine.next_number
-            cancelled_children += self._cancel_children(machine, now)
+            self._cancel_children(machine, now)
             orders = self._orders(machine, state, now)
             if machine.next_number == number:
                 break
@@ -300,7 +327,7 @@ class Decider:
             cancelled=cancelled,
             started=orders.steps,
             children=list(orders.children.values()),
-            cancelled_children=cancelled_children,
+            cancelled_children=self._cancelled_children,
             alarm=alarm,
             timer_delays=delays,
             waits=[wait.describe() for wait in machine.waits()],
@@ -311,17 +338,60 @@ class Decider:
             unread=[event.number for event in machine.unread()] if has_ended else [],
         )
 
-    def _cancel_children(self, machine: Machine, now: float) -> list[str]:
-        """Complete each `CancelRun`, whose command is stored with the decision; return the ids."""
+    def _hold(self, raised: RunRaised, state: WorkflowState, now: float) -> WorkflowDecision:
+        """Make the decision that stores an exception, and stops all steps."""
+        machine = self.machine
+        assert machine is not None
+        assert raised.live is not None
+        if state.is_awaited:
+            raised = raised.of_child_run()
+        held = raised.held
+        if state.held is not None and held.is_like(state.held) and _repair_in(state) is None:
+            held = state.held  # which has the frames of the step
+        else:
+            self.raised = raised
+        events = [event for event in machine.take_events() if event.is_settled]
+        events.append(raised.live.event)
+        fed = set(self._fed)
+        left = {
+            news_id: news
+            for news_id, news in state.inbox.items()
+            if news_id not in fed and _outlasts_exception(state, news)
+        }
+        starts = {child.position for child in state.starting.values()}  # they cannot be repeated
+        cancelled = [
+            position
+            for position, step in state.in_flight.items()
+            if position not in state.inbox and position not in starts and not step.is_cancelled
+        ]
+        is_cancelled = any(isinstance(news, CancelNews) for news in left.values())
+        return WorkflowDecision(
+            at=now,
+            taken=[news_id for news_id in state.inbox if news_id not in left],
+            events=[self._decided(event, state) for event in events],
+            cancelled=cancelled,
+            started=[],
+            children=[],
+            cancelled_children=self._cancelled_children,
+            alarm=now if is_cancelled and held.is_interruptible else None,
+            timer_delays=0,
+            waits=[],
+            unread_names=_unread_names(machine, left.values()),
+            progress=None if machine.progress == state.progress else machine.progress,
+            ending=None,
+            again=None,
+            unread=[],
+            held=held,
+            left=len(left),
+        )
+
+    def _cancel_children(self, machine: Machine, now: float) -> None:
+        """Complete each `CancelRun`, whose command is stored with the decision."""
         outcome = succeeded(self._worker.environment.programs.values, None)
-        children: list[str] = []
         for step in self._steps.values():
             if isinstance(step.operation, CancelRun) and machine.is_open(step.position):
-                # After its exit, the id may be that of a run which an operator has restarted.
-                if not machine.count_unread(exit_signal(step.operation.child)):
-                    children.append(step.operation.child)
+                self._cancelled_children.append(step.operation.child)
                 machine.complete(step.position, outcome, now)
-        return children
 
     def _orders(self, machine: Machine, state: WorkflowState, now: float) -> _Orders:
         """Choose the steps to start. What exceeds the limit waits for a later decision."""
@@ -369,7 +439,7 @@ class Decider:
         # An awaited child will end and make room, but an independent one may never end.
         if len(state.children) >= _MAX_CHILDREN and not any(state.children.values()):
             raise RunStuck(
-                self._run,
+                self.run,
                 f"{_MAX_CHILDREN} runs of its free_start have not ended, and Temporal allows no "
                 "more; it continues when one ends; start fewer before each Again, or start them "
                 "from several child runs",
@@ -379,7 +449,7 @@ class Decider:
         try:
             new = run_to_start(step, self._worker.environment.programs)
         except StepStuck as stuck:
-            raise RunStuck(self._run, str(stuck)) from None
+            raise RunStuck(self.run, str(stuck)) from None
         # Temporal's events name only the id, so two starts with one id could not be told apart.
         if new.id in state.starting or new.id in orders.children:
             return None
@@ -389,7 +459,9 @@ class Decider:
     def _order(self, step: DurableStep, state: WorkflowState) -> StepOrder:
         operation = self._worker.step_codec.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
-        order = StepOrder(step.position, step.key, step.text, operation, step.trace, lack is None)
+        order = StepOrder(
+            step.position, step.key, step.text, operation, step.trace, step.attempt, lack is None
+        )
         if isinstance(step.operation, TakePermit):
             order = order._replace(ticket=step.key)
         elif isinstance(step.operation, ReturnPermit):
@@ -414,6 +486,42 @@ class Decider:
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
 
+def _repair_in(state: WorkflowState) -> Repair | None:
+    """Return the first thing that an operator has said about the present exception, if any."""
+    held = state.held
+    for news in state.inbox.values():
+        if isinstance(news, RepairNews) and held is not None and news.event == held.event:
+            return news.repair
+    return None
+
+
+def _answered_journal(state: WorkflowState) -> list[JournalEvent]:
+    """Return the journal, with the answer in the inbox to the exception at which it ends."""
+    held = state.held
+    if held is None:
+        return state.journal
+    journal = list(state.journal)
+    repair = _repair_in(state)
+    if repair is not None:
+        journal[held.event] = held.answered(journal[held.event], repair)
+    elif held.is_interruptible and any(type(news) is CancelNews for news in state.inbox.values()):
+        journal[held.event] = held.answered(journal[held.event], "cancel")
+    return journal
+
+
+def _outlasts_exception(state: WorkflowState, news: News) -> bool:
+    """Tell whether a stuck run keeps news. As on SQL, it repeats the steps that have no result."""
+    if isinstance(news, StepNews):
+        return _is_outcome(state, news) and news.body.startswith('{"$ok"')
+    return not isinstance(news, RepairNews)
+
+
+def _unread_names(machine: Machine, left: Iterable[News]) -> list[str]:
+    waiting = [news.name for news in left if isinstance(news, SignalNews)]
+    names = machine.unread_names() + [name for name in waiting if not is_reserved(name)]
+    return list(dict.fromkeys(names))[:LISTED_UNREAD]
+
+
 def _news_of_open_step(state: WorkflowState, position: str) -> StepNews | None:
     """After an `Again`, news at this position can be of a cancelled step of the earlier call."""
     news = state.inbox.get(position)
@@ -427,9 +535,9 @@ def _is_outcome(state: WorkflowState, news: StepNews) -> bool:
 
 
 def _is_retried(state: WorkflowState) -> bool:
-    """Tell whether somebody asks for another attempt, as any signal or the cancellation does."""
-    is_cancelled = any(isinstance(news, CancelNews) for news in state.inbox.values())
-    return is_cancelled or bool(state.user_signals())
+    """Tell whether somebody asks for another attempt, as `resume`, `cancel` and any signal do."""
+    is_asked = any(isinstance(news, CancelNews | RepairNews) for news in state.inbox.values())
+    return is_asked or bool(state.user_signals())
 
 
 def _losses(state: WorkflowState, news: StepNews) -> int:

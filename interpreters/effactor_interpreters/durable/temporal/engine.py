@@ -9,6 +9,7 @@ from collections import Counter
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
 
 from temporalio.api.enums.v1 import TaskQueueType
@@ -26,30 +27,30 @@ from effactor_interpreters.durable.engine import (
     RunStatus,
     StartedRun,
     decode_progress,
-    not_failed,
+    with_exception,
 )
-from effactor_interpreters.durable.events import JournalEvent, to_json
+from effactor_interpreters.durable.events import JournalEvent
+from effactor_interpreters.durable.held_exceptions import RunRaised, refusal_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
-from effactor_interpreters.durable.restarts import plan_restart
-from effactor_interpreters.durable.state_machine import DAMAGED
+from effactor_interpreters.durable.state_machine import DAMAGED, TERMINATED
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
 from effactor_interpreters.durable.temporal.checkpoints import (
     prune_checkpoints,
-    steps_with_checkpoints,
 )
 from effactor_interpreters.durable.temporal.children import exit_after
 from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
-from effactor_interpreters.durable.temporal.history import WorkflowReader, child_to_begin_anew
+from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
     LISTED_UNREAD,
+    REPAIR,
     CancelNews,
-    RestartOrder,
+    RepairNews,
     SignalNews,
     StartNews,
     digest_of_key,
@@ -58,9 +59,9 @@ from effactor_interpreters.fibers.synchronous import SECOND
 
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
-    from temporalio.common import RawValue
 
     from effactor_interpreters.durable.engine import Environment, RunFilter, State
+    from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
@@ -79,6 +80,7 @@ _FIRST_POLL_INTERVAL: Final = 1.0
 _MAX_POLL_INTERVAL: Final = 30.0
 _POLL_BACKOFF: Final = 1.5
 _LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists a run
+_REVIEWED_STUCK: Final = 100  # runs, at each reading of the gauges; each costs two requests
 
 
 @final
@@ -93,6 +95,7 @@ class TemporalEngine:
         self._environment = environment
         self._connection = TemporalConnection(where, queue)
         self._worker: TemporalWorker | None = None
+        self._state: WorkerState | None = None  # of the latest worker
         self._limits: StoredLimits | None = None  # of the worker, if that has a store
         self._background: list[asyncio.Task[None]] = []
         self._awaited = Counter[str]()
@@ -122,6 +125,7 @@ class TemporalEngine:
             worker.leave()
             raise
         self._worker = worker
+        self._state = state
         self._limits = limits
         self._background = [asyncio.create_task(self._review_runs(state))]
         if limits is not None:
@@ -178,7 +182,7 @@ class TemporalEngine:
         return [] if worker is None else worker.machines()
 
     async def _review_runs(self, state: WorkerState) -> None:
-        """Find the waiting runs that this code makes stuck, or whose timers it changes."""
+        """Find the waiting runs that this code makes stuck or mends, or whose timers it changes."""
         reviewed: set[str] = set()
         # The second look finds the runs that had started, but were not listed yet.
         for pause in 0, _LISTING_DELAY:
@@ -195,30 +199,25 @@ class TemporalEngine:
                 LOG.warning("changed timers count only from the next event of a run: %s", error)
 
     async def _wake_if_changed(self, run: str, state: WorkerState) -> None:
-        decider = Decider(run, state, is_silent=True)
-        try:
+        with suppress(LookupError, RunStuck):  # it has ended, or no worker can read it
             reader = await WorkflowReader.of(self._connection, run)
             workflow_state = await _checked_state(reader)
-            if workflow_state.last is None or workflow_state.inbox:
+            if workflow_state.last is None or workflow_state.has_news:
                 return  # a decision is on its way
-            with suppress(RunStuck):
-                machine = await decider.feed(workflow_state, time.time())
-                if machine.timers.next_due() == workflow_state.last.alarm:
-                    return
-            async with self._connection.workflow(run) as handle:
-                await handle.signal("effactor: new code", payload_of("null", only_wakes=True))
-        except (LookupError, RunStuck):
-            return  # it has ended, or no worker can read it
-        finally:
-            decider.close()
+            if await _would_decide_otherwise(run, workflow_state, state):
+                await self._wake(run)
+            elif workflow_state.held is not None:
+                state.stuck[run] = len(workflow_state.held.limits)
+
+    async def _wake(self, run: str) -> None:
+        async with self._connection.workflow(run) as handle:
+            await handle.signal("effactor: new code", payload_of("null", only_wakes=True))
 
     # ------------------------------------------------------------ starts and ends
 
     async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
         """Start a run, unless this id has one."""
-        inputs = [payload_of(call.body)]
-        policy = WorkflowIDReusePolicy.REJECT_DUPLICATE
-        if await self._start_workflow(run, call.name, inputs, memo.first_memo(call), policy):
+        if await self._start_workflow(run, call):
             return StartedRun(call.text, call.digest)
         description = await self._connection.describe(run)
         if description.task_queue != self._connection.queue:
@@ -228,70 +227,20 @@ class TemporalEngine:
         digest = await description.memo_value(memo.DIGEST, None)
         return StartedRun(str(text), str(digest), _state_of(description) == "failed")
 
-    async def _start_workflow(
-        self,
-        run: str,
-        name: str,
-        inputs: list[RawValue],
-        notes: dict[str, object],
-        policy: WorkflowIDReusePolicy,
-    ) -> bool:
-        queue = self._connection.queue
+    async def _start_workflow(self, run: str, call: ProgramCall) -> bool:
         try:
             async with self._connection.client() as client:
                 await client.start_workflow(
-                    name, args=inputs, id=run, task_queue=queue, id_reuse_policy=policy, memo=notes
+                    call.name,
+                    payload_of(call.body),
+                    id=run,
+                    task_queue=self._connection.queue,
+                    id_reuse_policy=WorkflowIDReusePolicy.REJECT_DUPLICATE,
+                    memo=memo.first_memo(call),
                 )
         except WorkflowAlreadyStartedError:
             return False
         return True
-
-    async def restart(self, run: str, at: int | None, store: Store | None) -> None:
-        """Continue a failed run, in a new workflow that copies the journal of the failed one."""
-        reader = await WorkflowReader.of(self._connection, run)
-        description = reader.description
-        if description.task_queue != self._connection.queue:
-            # The new workflow would move to this queue, whose workers have other programs.
-            raise LookupError(
-                f"restart: the run {quoted(run)} belongs to the task queue "
-                f"{quoted(description.task_queue)}; restart it by a Durable of that queue"
-            )
-        if _state_of(description) != "failed":
-            raise not_failed(run, (await self.status(run)).state)
-        failed = await reader.workflow_state()
-        events = reader.failed_journal(failed)
-        seed = self._environment.system.world.identity()
-        # The events have the server's times, and this clock may be behind.
-        now = max(time.time(), events[-1].at)
-        steps: list[str] = []
-        if store is not None:
-            steps = await steps_with_checkpoints(self._connection, store.database, run)
-        # It raises here, and not in a worker.
-        plan = plan_restart(run, events, at, seed=seed, now=now, with_checkpoints=steps)
-        mended = await self._mended_children(run, plan.added)
-        order = RestartOrder(description.run_id, at, seed, now, mended, steps)
-        inputs = [payload_of(to_json(order), is_restart=True), *failed.carried_keys()]
-        notes = await memo.memo_for_restart(description)
-        policy = WorkflowIDReusePolicy.ALLOW_DUPLICATE_FAILED_ONLY
-        if not await self._start_workflow(run, description.workflow_type, inputs, notes, policy):
-            raise not_failed(run, "running")  # another operator was quicker
-
-    async def _mended_children(self, parent: str, added: list[JournalEvent]) -> list[str]:
-        """Find the children that would begin anew, but that an operator has restarted."""
-        mended: list[str] = []
-        for child in filter(None, map(child_to_begin_anew, added)):
-            try:
-                state = _state_of(await self._connection.describe(child))
-            except LookupError:  # it was deleted
-                continue
-            if state == "succeeded":
-                mended.append(child)
-            elif state == "running":  # its new workflow is no child, and cannot become one
-                raise ValueError(
-                    f"restart: the child {quoted(child)} of the run {quoted(parent)} was "
-                    "restarted, and has not ended; wait for its end, and call restart again"
-                )
-        return mended
 
     async def result(self, run: str) -> str:
         """Wait for the encoded exit of a run."""
@@ -329,6 +278,7 @@ class TemporalEngine:
         reader = await WorkflowReader.of(self._connection, run)
         reason = await reader.stuck_reason()
         if not reason:
+            await self._raise_if_held(reader)
             return
         if self._worker is None or reader.has_failing_task:
             raise RunStuck(run, reason)
@@ -336,6 +286,22 @@ class TemporalEngine:
         error = self._worker.misfit_of(reader.description)
         if error is not None:
             raise error
+
+    async def _raise_if_held(self, reader: WorkflowReader) -> None:
+        run = reader.description.id
+        if _state_of(reader.description) != "running":
+            return
+        held = (await reader.latest_decision()).held
+        if held is None:
+            return
+        if self._worker is not None and self._state is not None:
+            # Another worker may have said so, whose code this one mends.
+            workflow_state = await _checked_state(reader)
+            if await _would_decide_otherwise(run, workflow_state, self._state):
+                with suppress(LookupError):  # it has ended meanwhile
+                    await self._wake(run)
+                return
+        raise RunRaised(run, held)
 
     # ------------------------------------------------------------ signals and cancellations
 
@@ -362,13 +328,30 @@ class TemporalEngine:
                 return True
         return False
 
-    async def abandon(self, run: str) -> bool:
-        """Terminate a run if it is stuck; return whether it was."""
-        status = await self.status(run)
-        if status.state == "stuck":
-            async with self._connection.workflow(run) as handle:
-                await handle.terminate(status.reason, reason="it was stuck, and cancelled by force")
-        return status.state == "stuck"
+    async def repair(self, run: str, repair: Repair) -> None:
+        """Resume or fail a stuck run."""
+        reader = await WorkflowReader.of(self._connection, run)
+        state = _state_of(reader.description)
+        held = None
+        if state == "running":
+            latest = await reader.latest_decision()
+            held = latest.held
+            if not latest.is_repaired and (held is not None or await reader.stuck_reason()):
+                state = "stuck"
+        if state != "stuck" or (repair == "fail" and held is None):
+            raise refusal_of(repair, run, state)
+        news = RepairNews(repair, None if held is None else held.event)
+        async with self._connection.workflow(run) as handle:
+            await handle.signal(REPAIR, news.payload())
+
+    async def terminate(self, run: str) -> bool:
+        """End a run as cancelled, without its finalizers; return False if it has ended."""
+        if _state_of(await self._connection.describe(run)) == "running":
+            with suppress(LookupError):
+                async with self._connection.workflow(run) as handle:
+                    await handle.terminate(reason=TERMINATED)
+                return True
+        return False
 
     # ------------------------------------------------------------ reading
 
@@ -426,7 +409,7 @@ class TemporalEngine:
         return statuses
 
     async def counts(self) -> dict[str, int]:
-        """Count the workflows in each state. Only those are stuck that this worker has refused."""
+        """Count the workflows in each state. Only those are stuck that this worker has found so."""
         async with self._connection.client() as client:
             condition = f"{listing.ALL} GROUP BY ExecutionStatus"
             counted = await client.count_workflows(listing.query_of(self._connection, condition))
@@ -435,8 +418,27 @@ class TemporalEngine:
             status = WorkflowExecutionStatus.__members__.get(str(group.group_values[0]).upper())
             counts[_STATES.get(status, "failed")] += group.count
         counts["stuck"] = 0 if self._worker is None else await self._worker.count_stuck()
+        counts["stuck"] += len(await self._stuck_at_exceptions())
         counts["running"] = max(counts["running"] - counts["stuck"], 0)
         return counts
+
+    async def stuck_permits(self) -> int:
+        """Count the permits of the runs that this worker has found stuck at an exception."""
+        return sum((await self._stuck_at_exceptions()).values())
+
+    async def _stuck_at_exceptions(self) -> dict[str, int]:
+        """Return `WorkerState.stuck`. Other workers continue such runs, so some are read again."""
+        if self._state is None:
+            return {}
+        stuck = self._state.stuck
+        for run in list(islice(stuck, _REVIEWED_STUCK)):
+            status = None
+            with suppress(LookupError):  # it was deleted
+                status = await self.status(run)
+            stuck.pop(run, None)
+            if status is not None and status.traceback:
+                stuck[run] = len(status.limits)  # at the end, so that others are read next
+        return stuck
 
     async def due_age(self) -> float | None:
         """Return the age of the oldest task in the queue; None if the server does not tell it."""
@@ -483,9 +485,8 @@ class TemporalEngine:
         for workflow in listed:
             if workflow.id in old:
                 await self._delete(workflow)
-            elif _state_of(latest[workflow.id]) in {"running", "failed"}:
-                # An unfinished run may repeat any message that it has sent, and so may a failed
-                # one after a restart. So the replies since its start are kept.
+            elif _state_of(latest[workflow.id]) == "running":
+                # It may repeat any message that it has sent, so the replies since its start stay.
                 until = min(until, workflow.start_time.timestamp())
         if store is not None:
             await prune_checkpoints(self._connection, store.database, before, old)
@@ -520,7 +521,11 @@ async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> Ru
         status = replace(status, state="stuck", reason=reason)
         if reader.has_failing_task:
             return status  # perhaps because its history cannot be decoded
-    decision, unread = await reader.latest_decision()
+    latest = await reader.latest_decision()
+    decision = latest.decision
+    unread = latest.later_signals
+    if latest.held is not None and not reason:
+        status = with_exception(status, latest.held)
     if decision is not None:
         unread = decision.unread_names + unread
         status = replace(status, changed=datetime.fromtimestamp(decision.at, UTC))
@@ -529,12 +534,26 @@ async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> Ru
     return replace(status, unread_signals=tuple(dict.fromkeys(unread))[:LISTED_UNREAD])
 
 
+async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: WorkerState) -> bool:
+    """Tell whether this code gives a run other timers, makes it stuck, or gets it further."""
+    decider = Decider(run, worker, is_silent=True)
+    try:
+        machine = await decider.feed(workflow, time.time())
+    except RunRaised as raised:
+        return not raised.held.is_like(workflow.held)
+    except RunStuck:
+        return True
+    else:
+        alarm = None if workflow.last is None else workflow.last.alarm
+        return workflow.held is not None or machine.timers.next_due() != alarm
+    finally:
+        decider.close()
+
+
 async def _checked_state(reader: WorkflowReader) -> WorkflowState:
-    """Read the state with its whole journal; raise `RunStuck` for a history that is not ours."""
+    """Read the state of a workflow; raise `RunStuck` for a history that is not ours."""
     try:
         workflow_state = await reader.workflow_state()
-        if workflow_state.restart is not None:
-            workflow_state.journal = await reader.restarted_journal(workflow_state.restart)
     except StoreFailed:
         raise
     except Exception as error:  # a codec may raise anything
@@ -558,6 +577,8 @@ def _journal_with_news(workflow_state: WorkflowState, now: float) -> list[Journa
         elif isinstance(news, SignalNews):
             if not news.is_foreign:
                 journal.append(JournalEvent(number, now, "signal", news.name, body=news.body))
+        elif isinstance(news, RepairNews):
+            continue
         elif news.fate == "outcome" and not workflow_state.in_flight[news.position].is_cancelled:
             journal.append(JournalEvent(number, now, "step", news.position, body=news.body))
     return journal

@@ -18,16 +18,13 @@ from temporalio.converter import (
     WorkflowSerializationContext,
 )
 
-from effactor._quoting import quoted
-from effactor_interpreters.durable.events import BEGIN_ANEW, EXIT_SIGNAL, JournalEvent
-from effactor_interpreters.durable.restarts import plan_restart
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
 from effactor_interpreters.durable.temporal.payloads import text_in
 from effactor_interpreters.durable.temporal.workflow_state import (
-    COPY_JOURNAL,
     DECIDE,
     STEP,
+    RepairNews,
     StepNews,
     WorkflowDecision,
     WorkflowState,
@@ -42,8 +39,8 @@ if TYPE_CHECKING:
     from temporalio.client import WorkflowExecutionDescription
     from temporalio.converter import DataConverter
 
+    from effactor_interpreters.durable.held_exceptions import HeldException
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
-    from effactor_interpreters.durable.temporal.workflow_state import RestartOrder
 
 STUCK: Final = "RunStuck"  # the type of the failure of a worker whose code does not fit
 _LOCAL_ACTIVITY: Final = "core_local_activity"  # the name of its marker
@@ -93,10 +90,25 @@ class LatestDecision(NamedTuple):
     Attributes:
         decision: None if the workflow has none yet.
         later_signals: The names of the users' signals that have come since.
+        is_repaired: Whether a `resume` or `fail` has come since.
+        is_cancelled: Whether the cancellation has.
     """
 
     decision: WorkflowDecision | None
     later_signals: list[str]
+    is_repaired: bool
+    is_cancelled: bool
+
+    @property
+    def held(self) -> HeldException | None:
+        """The exception at which the run is stuck; None if it is not, or is about to continue."""
+        decision = self.decision
+        if decision is None or decision.held is None:
+            return None
+        is_interrupted = self.is_cancelled and decision.held.is_interruptible
+        if self.is_repaired or is_interrupted or decision.alarm is not None:
+            return None
+        return decision.held
 
 
 class _ScheduledActivity(NamedTuple):
@@ -267,12 +279,17 @@ class WorkflowReader:
         remote_results: dict[int, HistoryEvent] = {}  # by the id of the event that scheduled it
         names: list[str] = []  # the latest first
         decision = None
+        is_repaired = False
+        is_cancelled = False
         async for event in self._events_backwards():
             if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
                 # An empty state applies the rules for which signals count.
                 alone = WorkflowState()
                 await self._add(event, alone, {})
                 names += [signal.name for signal in alone.user_signals()]
+                is_repaired |= any(type(news) is RepairNews for news in alone.inbox.values())
+            elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED:
+                is_cancelled = True
             elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
                 carried = (await self._first_state(event)).user_signals()
                 names += [signal.name for signal in reversed(carried)]
@@ -290,7 +307,7 @@ class WorkflowReader:
                     decision = WorkflowDecision.of_result(value)
             if decision is not None:
                 break
-        return LatestDecision(decision, names[::-1])
+        return LatestDecision(decision, names[::-1], is_repaired, is_cancelled)
 
     async def _events_backwards(self) -> AsyncIterator[HistoryEvent]:
         request = GetWorkflowExecutionHistoryReverseRequest(
@@ -307,52 +324,6 @@ class WorkflowReader:
             if not page.next_page_token:
                 return
             request.next_page_token = page.next_page_token
-
-    # ------------------------------------------------------------ restarts
-
-    def failed_journal(self, state: WorkflowState) -> list[JournalEvent]:
-        """Return the journal in the state of this failed workflow, with its end."""
-        last = state.last
-        if last is None or last.ending is None or last.ending.state != "failed":
-            raise ValueError(
-                f"restart: the run {quoted(self.description.id)} has not failed in its program, "
-                "but was ended by Temporal; start a run with another id"
-            )
-        events = list(state.journal)
-        for news in state.user_signals():
-            # They came while the run waited for its cancelled steps, and a restart delivers them.
-            if not news.is_foreign:
-                what = f"signal {quoted(news.name)}"
-                events.append(
-                    JournalEvent(
-                        len(events), last.at, "signal", news.name, what, news.body, news.link
-                    )
-                )
-        return [*events, last.ending.as_event(len(events), last.at)]
-
-    async def restarted_journal(self, order: RestartOrder) -> list[JournalEvent]:
-        """Return the journal with which this workflow continues a failed one."""
-        run = self.description.id
-        failed = await WorkflowReader.of(self._connection, run, order.execution)
-        events = failed.failed_journal(await failed.workflow_state())
-        plan = plan_restart(
-            run,
-            events,
-            order.at,
-            seed=order.seed,
-            now=order.now,
-            with_checkpoints=order.with_checkpoints,
-        )
-        added = [await self._with_later_exit(event, order) for event in plan.added]
-        return plan._replace(added=added).applied_to(events)
-
-    async def _with_later_exit(self, event: JournalEvent, order: RestartOrder) -> JournalEvent:
-        """A child that an operator has restarted with success must not begin anew."""
-        child = child_to_begin_anew(event)
-        if child is None or child not in order.mended_children:
-            return event
-        async with self._connection.workflow(child) as handle:
-            return event._replace(body=text_in(await handle.result()))
 
     # ------------------------------------------------------------ what is pending
 
@@ -405,13 +376,6 @@ class WorkflowReader:
         return ""
 
 
-def child_to_begin_anew(event: JournalEvent) -> str | None:
-    """Return the id of the child that an event of a restart's plan replaces, if any."""
-    if event.kind == "signal" and event.key.startswith(EXIT_SIGNAL) and event.body == BEGIN_ANEW:
-        return event.key.removeprefix(EXIT_SIGNAL)
-    return None
-
-
 def _child_in(event: HistoryEvent) -> str:
     attributes = getattr(event, str(event.WhichOneof("attributes")))
     return str(attributes.workflow_execution.workflow_id)
@@ -420,7 +384,5 @@ def _child_in(event: HistoryEvent) -> str:
 def _add_result(state: WorkflowState, activity: _ScheduledActivity, result: RawValue) -> None:
     if activity.name == STEP:
         state.receive_step(StepNews.of_result(activity.id, result))
-    elif activity.name == COPY_JOURNAL:
-        state.receive_page(result)
     elif (decision := WorkflowDecision.of_result(result)) is not None:
         state.apply(decision)

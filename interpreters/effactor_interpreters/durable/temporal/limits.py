@@ -167,9 +167,7 @@ class StoredLimits:
         for grant in await self._database.read(permits.holders):
             is_ours = grant.limit_name.startswith(self._scope)
             if is_ours and run_of(grant.ticket) in ended_runs:
-                watched = _WatchedHolder(due=0.0, interval=0.0)
-                if not await self._is_valid(grant.ticket, watched):  # or it was just restarted
-                    await self._revoke(grant)
+                await self._revoke(grant)
         while await self._database.write(partial(permits.forget_idle, time.time())):
             pass
 

@@ -48,7 +48,7 @@ def query_of(connection: TemporalConnection, condition: str) -> str:
 
 
 async def list_workflows(connection: TemporalConnection, condition: str) -> list[WorkflowExecution]:
-    """List workflows, the oldest first. A run that was restarted has several."""
+    """List workflows, the oldest first. A run that has returned `Again` has several."""
     async with connection.client(None) as client:
         listed = client.list_workflows(query_of(connection, condition))
         workflows = [workflow async for workflow in listed]

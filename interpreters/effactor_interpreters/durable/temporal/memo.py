@@ -1,6 +1,6 @@
 """The memo of a workflow: what is known of a run without its history, and without a worker.
 
-It passes the client's codec. `Again` and `restart` hand it on to the next workflow of the run.
+It passes the client's codec. `Again` hands it on to the next workflow of the run.
 """
 
 from __future__ import annotations
@@ -30,14 +30,6 @@ def first_memo(call: ProgramCall, *, is_awaited: bool = False) -> dict[str, obje
     memo: dict[str, object] = {CALL: call.text, DIGEST: call.digest}
     if is_awaited:
         memo[AWAITED] = True
-    return memo
-
-
-async def memo_for_restart(failed: WorkflowExecution) -> dict[str, object]:
-    """Make the memo of the workflow that continues a failed one. That is no child."""
-    memo: dict[str, object] = {STARTED: (await start_of_run(failed)).isoformat()}
-    for key in sorted(failed.raw_info.memo.fields.keys() - {AWAITED, STARTED, UNREAD}):
-        memo[key] = await failed.memo_value(key, type_hint=RawValue)
     return memo
 
 

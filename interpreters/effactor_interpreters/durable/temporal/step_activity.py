@@ -28,6 +28,7 @@ from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
 from effactor._quoting import quoted
 from effactor.errors import StoreFailed, Undecodable
 from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.logged_errors import traceback_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.run_steps import PermitStep
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
@@ -57,7 +58,7 @@ _SUSPECT_TURN: Final = 2.0  # seconds for which such a step is the only one
 class _Performed(NamedTuple):
     fate: StepFate
     body: str = ""
-    has_progress: bool = False
+    traceback: str = ""
 
 
 _StepWork: TypeAlias = Callable[[], Coroutine[Any, Any, _Performed]]
@@ -123,7 +124,7 @@ class StepActivity:
             fate=performed.fate,
             at=at,
             has_waited=has_waited,
-            has_progress=performed.has_progress,
+            traceback=performed.traceback,
         )
 
     def _begin(self, work: _StepWork) -> Handover[_Performed]:
@@ -195,9 +196,11 @@ class StepActivity:
         except Exception:
             LOG.exception("this worker could not perform the step %s", quoted(key))
             raise ApplicationError("see the log of this worker", non_retryable=True) from None
-        if outcome.error is not None:
-            self._worker.remember_error(key, outcome.error)
-        return _Performed("outcome", outcome.body, outcome.is_partly_done)
+        if outcome.error is None:
+            return _Performed("outcome", outcome.body)
+        self._worker.remember_error(key, outcome.error)
+        with self._worker.environment.programs.values.naming_shared():
+            return _Performed("outcome", outcome.body, traceback_of(outcome.error))
 
     async def _outcome_of(self, step: DurableStep, checkpoints: TemporalCheckpoints) -> StepOutcome:
         if not isinstance(step.operation, PermitStep):
@@ -215,7 +218,9 @@ class StepActivity:
             raise StepStuck(lack)
         with environment.programs.values.naming_shared():
             text = described(decoded)
-        return DurableStep(key.rpartition("/")[2], key, decoded, text, label.get("trace", {}))
+        position = activity.info().activity_id
+        trace = label.get("trace", {})
+        return DurableStep(position, key, decoded, text, trace, label.get("attempt", 1))
 
 
 def _phase_of(handover: Handover[Any]) -> StepPhase:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
+from typing import Any, Final, NamedTuple, TypeVar, final
 
 from temporalio import activity, workflow
 from temporalio.client import Client, WorkflowExecution
@@ -28,7 +28,7 @@ from temporalio.plugin import SimplePlugin
 from temporalio.worker import Worker, WorkerConfig
 from typing_extensions import override
 
-from effactor._quoting import error_text, quoted
+from effactor._quoting import error_text
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.engine import report_failure
 from effactor_interpreters.durable.performer import LOG
@@ -45,20 +45,14 @@ from effactor_interpreters.durable.temporal.step_activity import (
 from effactor_interpreters.durable.temporal.system_loop import Handover, SystemLoop
 from effactor_interpreters.durable.temporal.workflow import RunWorkflow
 from effactor_interpreters.durable.temporal.workflow_state import (
-    COPY_JOURNAL,
     DECIDE,
     STEP,
-    RestartOrder,
     WorkflowState,
 )
-
-if TYPE_CHECKING:
-    from effactor_interpreters.durable.events import JournalEvent
 
 A = TypeVar("A")
 
 SHUTDOWN_TIMEOUT: Final = 15.0  # seconds; without its server, a worker does not end
-_PAGE_BYTES: Final = 500_000  # of a copied journal, and one more event
 _QUIET: Final = 0.15  # seconds without a decision, after which a leaving worker stops to poll
 _QUIET_ATTEMPTS: Final = 6
 _CACHED_FOR_EACH_TASK: Final = 10  # workflows; as in the defaults of Temporal
@@ -225,16 +219,12 @@ class TemporalWorker:
                 return await self._decide_locally(*unpacked(request))
             return await self._answer(self._decide_from_history)
 
-        @activity.defn(name=COPY_JOURNAL)
-        async def copy_journal(request: RawValue) -> RawValue:
-            return await self._answer(partial(self._page_of_journal, request))
-
         worker = Worker(
             self._client,
             task_queue=self._state.connection.queue,
             identity=self._name,
             workflows=[self.workflow],
-            activities=[step, decide, copy_journal],
+            activities=[step, decide],
             plugins=[_FewTasksForASmallCache("effactor")],
             max_concurrent_activities=_MAX_ACTIVITIES,
             max_heartbeat_throttle_interval=timedelta(seconds=FIRST_HEARTBEAT),
@@ -355,14 +345,15 @@ class TemporalWorker:
         self, decider: Decider, workflow_state: WorkflowState, now: float
     ) -> RawValue:
         decision = packed(await decider.decide(workflow_state, now))
-        machine = decider.machine
-        assert machine is not None
         if decision.payload.ByteSize() > LARGEST_PAYLOAD:
             decider.close()
             reason = "it begins more at once than Temporal can store; limit its concurrency"
-            raise RunStuck(machine.run, reason)
-        is_awaited = workflow_state.is_awaited or self._awaited[machine.run] > 0
-        report_failure(machine, is_awaited=is_awaited)
+            raise RunStuck(decider.run, reason)
+        if decider.raised is not None:
+            decider.raised.report(self._metrics)
+        if decider.machine is not None:
+            is_awaited = workflow_state.is_awaited or self._awaited[decider.run] > 0
+            report_failure(decider.machine, is_awaited=is_awaited)
         return decision
 
     async def _reader_for(self, info: activity.Info) -> WorkflowReader:
@@ -390,21 +381,3 @@ class TemporalWorker:
             decider.close()
         self._misfits.pop(description.run_id, None)
         return decision
-
-    async def _page_of_journal(self, request: RawValue, info: activity.Info) -> RawValue:
-        order, first = unpacked(request)
-        reader = await self._reader_for(info)
-        try:
-            journal = await reader.restarted_journal(RestartOrder(*order))
-        except LookupError:
-            reason = f"the failed run {quoted(info.workflow_id)} was deleted; cancel it by force"
-            raise RunStuck(reader.description.id, reason) from None
-        page: list[JournalEvent] = []
-        size = 0
-        for event in journal[int(first) :]:
-            page.append(event)
-            size += len(event.body) + len(event.reaction)
-            if size > _PAGE_BYTES:
-                break
-        is_last = first + len(page) == len(journal)
-        return packed([page, is_last])

@@ -31,7 +31,6 @@ from effactor_interpreters.durable.temporal.payloads import (
     text_in,
 )
 from effactor_interpreters.durable.temporal.workflow_state import (
-    COPY_JOURNAL,
     DECIDE,
     LISTED_UNREAD,
     START,
@@ -124,7 +123,6 @@ class RunWorkflow:
         """Run the program of the workflow's name."""
         handle = self.host.admit(self._run)
         try:
-            await self._copy_journal()
             while True:
                 decision = await self._decision(handle)
                 self._count_if_first()
@@ -144,7 +142,7 @@ class RunWorkflow:
             self.host.release(handle)
 
     def _has_news(self) -> bool:
-        return self._is_woken or bool(self._state.inbox)
+        return self._is_woken or self._state.has_news
 
     async def _wait(self, is_ready: Callable[[], bool]) -> None:
         """Wait for a condition. The cancellation of the workflow is only news."""
@@ -161,11 +159,6 @@ class RunWorkflow:
         await self._wait(task.done)
 
     # ------------------------------------------------------------ decisions
-
-    async def _copy_journal(self) -> None:
-        while (order := self._state.restart) is not None:
-            request = packed([order, len(self._state.journal)])
-            self._state.receive_page(await self._from_any_worker(COPY_JOURNAL, request))
 
     async def _decision(self, handle: int) -> WorkflowDecision:
         self._warn_if_long()
@@ -244,6 +237,7 @@ class RunWorkflow:
         operation = payload_of(
             order.operation,
             trace=order.trace,
+            attempt=order.attempt,
             is_performable=order.is_performable,
             losses=order.losses,
             unstorable_at=order.unstorable_at,

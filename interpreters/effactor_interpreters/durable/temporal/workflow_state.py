@@ -7,7 +7,7 @@ Invariants:
 * News stays in the inbox until a decision has taken it, so a stuck run loses none.
 * A decision names the news that has the body of each event, so no outcome is stored twice.
 * A signal whose key has come before is no news. The keys pass on to the next workflow of the run.
-* The only reserved signal that comes from outside is a well-formed grant of a permit.
+* The only reserved signal that comes from outside is a well-formed grant of a permit, or repair.
 
 News and decisions are a file format: they are in the histories of runs.
 """
@@ -18,10 +18,11 @@ import json
 import math
 from dataclasses import dataclass, field, replace
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final, get_args
 
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.events import PERMIT_SIGNAL, JournalEvent, to_json
+from effactor_interpreters.durable.held_exceptions import HeldException, Repair
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.run_steps import exit_signal
 from effactor_interpreters.durable.state_machine import Ending
@@ -38,10 +39,10 @@ if TYPE_CHECKING:
 # The names of the activities.
 STEP: Final = "step"
 DECIDE: Final = "decide"
-COPY_JOURNAL: Final = "copy journal"
 
 # Temporal's name of the signal of a grant. The run's name for it may be too long, and is private.
 PERMIT: Final = "effactor: permit"
+REPAIR: Final = "effactor: repair"  # that of the signal of `resume` and `fail`
 
 START: Final = "start"  # the id of the news that starts a run
 IN_JOURNAL: Final = "journal"  # the source of an event that the journal has already
@@ -88,6 +89,23 @@ class CancelNews(NamedTuple):
     body: str = ""
 
 
+class RepairNews(NamedTuple):
+    """What an operator says about a stuck run.
+
+    Attributes:
+        event: That of the exception which the operator has seen, or None. So a second click that
+            comes after the next exception does nothing.
+    """
+
+    repair: Repair
+    event: int | None
+    body: str = ""
+
+    def payload(self) -> RawValue:
+        """Make the payload of its signal."""
+        return payload_of("null", repair=self.repair, event=self.event)
+
+
 class StepNews(NamedTuple):
     """How the activity of a step, or the start of a child workflow, has ended.
 
@@ -99,7 +117,8 @@ class StepNews(NamedTuple):
         body: The encoded exit; or the reason why it is refused or unstorable.
         at: When, by the server's clock.
         has_waited: Whether the event loop had a turn during the step.
-        has_progress: Whether it has failed, or was lost, after it had stored checkpoints.
+        has_progress: Whether it was lost after it had stored checkpoints.
+        traceback: That of its exception, if any. The worker that decides may be another.
     """
 
     position: str
@@ -108,6 +127,7 @@ class StepNews(NamedTuple):
     at: float = 0.0
     has_waited: bool = True
     has_progress: bool = False
+    traceback: str = ""
 
     @classmethod
     def of_result(cls, position: str, result: RawValue) -> Self:
@@ -116,8 +136,8 @@ class StepNews(NamedTuple):
         fate = label.get("fate", "outcome")
         body = text_in(result) if fate == "outcome" else unpacked(result)
         has_waited = label.get("has_waited", True)
-        has_progress = label.get("has_progress", False)
-        return cls(position, fate, body, label.get("at", 0.0), has_waited, has_progress)
+        traceback = str(label.get("traceback", ""))
+        return cls(position, fate, body, label.get("at", 0.0), has_waited, traceback=traceback)
 
     @classmethod
     def of_timeout(cls, position: str, heartbeats: Sequence[object]) -> Self:
@@ -128,7 +148,7 @@ class StepNews(NamedTuple):
         return cls(position, "interrupted" if was_queued else "lost", has_progress=has_progress)
 
 
-News = StartNews | SignalNews | CancelNews | StepNews
+News = StartNews | SignalNews | CancelNews | RepairNews | StepNews
 
 
 class DecidedEvent(NamedTuple):
@@ -152,6 +172,7 @@ class StepOrder(NamedTuple):
         text: For readers.
         operation: As `StepCodec` writes it.
         trace: The headers of its trace.
+        attempt: What `step_attempt` returns.
         is_performable: Whether the deciding worker has its actor or handler. A worker without them
             then refuses it, and does not make that its defect.
         losses: How often it was lost with its worker.
@@ -164,6 +185,7 @@ class StepOrder(NamedTuple):
     text: str
     operation: str
     trace: dict[str, str]
+    attempt: int
     is_performable: bool
     losses: int = 0
     unstorable_at: float = 0.0
@@ -194,6 +216,8 @@ class WorkflowDecision(NamedTuple):
         ending: How the run has ended.
         again: The call with which it continues.
         unread: After an end or an `Again`, the events that the program has not received.
+        held: The exception at which the run is stuck, or None.
+        left: How many news it leaves in the inbox, for that reason.
     """
 
     at: float
@@ -211,6 +235,8 @@ class WorkflowDecision(NamedTuple):
     ending: Ending | None
     again: ProgramCall | None
     unread: list[int]
+    held: HeldException | None = None
+    left: int = 0
 
     @classmethod
     def of_result(cls, result: RawValue) -> WorkflowDecision | None:
@@ -228,27 +254,8 @@ class WorkflowDecision(NamedTuple):
             ],
             ending=None if plain.ending is None else Ending(*plain.ending),
             again=None if plain.again is None else ProgramCall(*plain.again),
+            held=None if plain.held is None else HeldException(*plain.held),
         )
-
-
-class RestartOrder(NamedTuple):
-    """The input of a workflow that continues a failed one.
-
-    Attributes:
-        execution: Temporal's run id of the failed workflow.
-        at: As for `plan_restart`.
-        seed: As for `plan_restart`.
-        now: As for `plan_restart`.
-        mended_children: The ids of the children that had failed, and have succeeded since.
-        with_checkpoints: As for `plan_restart`. An order of an earlier version lacks it.
-    """
-
-    execution: str
-    at: int | None
-    seed: str
-    now: float
-    mended_children: list[str]
-    with_checkpoints: Sequence[str] = ()
 
 
 class StepInFlight(NamedTuple):
@@ -267,7 +274,6 @@ class WorkflowState:
     """The state of one workflow.
 
     Attributes:
-        restart: The failed workflow whose journal is still to be copied.
         journal: The events since the start or the last `Again`, without the end.
         inbox: The news that no decision has taken, by id; the oldest first.
         in_flight: By position.
@@ -282,7 +288,6 @@ class WorkflowState:
         is_awaited: Whether a parent waits for the exit.
     """
 
-    restart: RestartOrder | None = None
     journal: list[JournalEvent] = field(default_factory=list[JournalEvent])
     inbox: dict[str, News] = field(default_factory=dict[str, News])
     in_flight: dict[str, StepInFlight] = field(default_factory=dict[str, StepInFlight])
@@ -298,12 +303,9 @@ class WorkflowState:
 
     @classmethod
     def of_inputs(cls, name: str, inputs: Sequence[RawValue], *, is_awaited: bool) -> Self:
-        """Begin with the inputs of a workflow: a call or a restart, and what is carried over."""
+        """Begin with the inputs of a workflow: a call, and what is carried over."""
         state = cls(is_awaited=is_awaited)
-        if inputs and "is_restart" in label_of(inputs[0]):
-            state.restart = RestartOrder(*unpacked(inputs[0]))
-        else:
-            state.inbox[START] = StartNews(name, text_in(inputs[0]) if inputs else "null")
+        state.inbox[START] = StartNews(name, text_in(inputs[0]) if inputs else "null")
         for carried in inputs[1:]:
             label = label_of(carried)
             if "are_keys" in label:
@@ -328,6 +330,10 @@ class WorkflowState:
         label = label_of(values[0]) if values else {}
         if "only_wakes" in label:
             return
+        if name == REPAIR and label.get("repair") in get_args(Repair):
+            self.signals += 1
+            self.inbox[f"repair {self.signals}"] = RepairNews(label["repair"], label.get("event"))
+            return
         body = text_in(values[0]) if values else "null"
         if name == PERMIT and "signal" in label:
             name = str(label["signal"])
@@ -344,6 +350,16 @@ class WorkflowState:
             self.signal_keys[key] = None
         self.signals += 1
         self.inbox[f"signal {self.signals}"] = news
+
+    @property
+    def has_news(self) -> bool:
+        """Whether the inbox has more than the last decision has left in it."""
+        return len(self.inbox) > (0 if self.last is None else self.last.left)
+
+    @property
+    def held(self) -> HeldException | None:
+        """The exception at which the last decision has found the run stuck, or None."""
+        return None if self.last is None else self.last.held
 
     def user_signals(self) -> list[SignalNews]:
         """List the signals in the inbox, without the reserved ones."""
@@ -369,13 +385,6 @@ class WorkflowState:
     def receive_step(self, news: StepNews) -> None:
         """Add the end of an activity."""
         self.inbox[news.position] = news
-
-    def receive_page(self, result: RawValue) -> None:
-        """Add a result of the activity `COPY_JOURNAL`."""
-        events, is_last = unpacked(result)
-        self.journal += [JournalEvent(*event) for event in events]
-        if is_last:
-            self.restart = None
 
     def apply(self, decision: WorkflowDecision) -> None:
         """Add a decision. After an `Again`, the inbox has the call and what is carried over."""

@@ -30,6 +30,12 @@ _COMPLETE_PICKLERS: Final = frozenset(
     | {"uuid", "zoneinfo", "pydantic", "effactor"}
 )
 """The packages whose methods for pickling leave out nothing of a value."""
+_OF_LOAD_STATE: Final = "__effactor_of_load_state__"
+
+
+def is_of_load_state(error: object) -> bool:
+    """Tell whether this code has raised an error when it was to load a stored state."""
+    return isinstance(error, Exception) and _OF_LOAD_STATE in vars(error)
 
 
 @final
@@ -68,8 +74,13 @@ class ObjectState:
     async def reset(self) -> None:
         """Undo all changes of the object."""
         self._digest = None
-        if self.text is not None:
+        if self.text is None:
+            return
+        try:
             await self._cell.finish(self._cell.actor.load_state(self._values.loads(self.text)))
+        except Exception as error:
+            vars(error)[_OF_LOAD_STATE] = True
+            raise
 
     async def _saved(self) -> object:
         return await self._cell.finish(self._cell.actor.save_state())

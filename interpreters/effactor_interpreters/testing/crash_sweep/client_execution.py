@@ -44,7 +44,7 @@ class ClientExecution(Execution):
         self, subject: Subject, trial: ClientTrial, dead: ExitStack, client: Client
     ) -> None:
         """*dead* is given what closes a dead process."""
-        super().__init__(subject, TrialHistory(self._draw_delay), dead)
+        super().__init__(subject, TrialHistory(trial.lost, self._draw_delay), dead)
         self.trial: Final = trial
         self.moments: list[RunMoment] = []
         self._client = client
@@ -64,6 +64,8 @@ class ClientExecution(Execution):
 
     @override
     def missed(self) -> str | None:
+        if self.trial.lost is not None and self.history.lost is None:
+            return "lost answer"
         return "crash" if len(self.crashes) < len(self.trial.crashes) else None
 
     # ------------------------------------------------------------ processes
@@ -71,13 +73,13 @@ class ClientExecution(Execution):
     @override
     def _seed(self) -> int:
         # Later crashes do not count, so a trial repeats the one from which it was derived.
-        so_far = self.trial._replace(crashes=self.trial.crashes[: len(self.crashes)])
+        so_far = self.trial._replace(crashes=self.trial.crashes[: len(self.crashes)], lost=None)
         return Random(so_far.token()).getrandbits(32)
 
     def _new_counter(self) -> PointCounter:
         next_crash = self.trial.crashes[len(self.crashes) :][:1]
         planned = [crash.moment for crash in next_crash]
-        return PointCounter(self, planned, lists=not self.trial.crashes)
+        return PointCounter(self, planned, lists=not self.trial.crashes and self.trial.lost is None)
 
     def _draw_delay(self) -> float:
         return round(_LONGEST_DELAY * self._delays.random(), 4)  # so that a trace has short times
@@ -106,6 +108,7 @@ class ClientExecution(Execution):
     async def _verify(self, system: ActorSystem) -> None:
         if not self._exits:
             raise AssertionError("there is no run; let the client await durable.start(...)")
+        self.history.check_no_success_after_fail(self._exits)
         for run, outcome in self._exits.items():
             if self._subject.check is None and isinstance(outcome, Died):
                 outcome.defect.add_note(f"It has ended the run {quoted(run)}.")
@@ -128,23 +131,26 @@ class ClientExecution(Execution):
             # After a claim and the like, a crash does the same as before the next transaction.
             if point.changes or point.moment.offset != AFTER:
                 self.moments.append(point.moment)
-        elif self.missed() and point.moment == self.trial.crashes[len(self.crashes)].moment:
+        elif (
+            self.missed() == "crash"
+            and point.moment == self.trial.crashes[len(self.crashes)].moment
+        ):
             self._crash(point.text)
 
     # ------------------------------------------------------------ the story
 
     @override
     def token_without_crash(self) -> str:
-        return self.trial._replace(crashes=()).token()
+        return self.trial._replace(crashes=(), lost=None).token()
 
     @override
     def story(self) -> Iterator[str]:
         planned = self.trial.crashes
         for number in range(len(self.crashes)):
             yield from self._story_of_crash(number, planned[number].downtime)
-        if not self.crashes:
+        if not self.crashes and self.trial.lost is None:
             yield "it fails without a crash"
-        elif planned[0].moment == RunMoment(1, BEFORE) and len(planned) == 1:
+        elif planned and planned[0].moment == RunMoment(1, BEFORE) and len(planned) == 1:
             yield "if the check sees the effects of an earlier trial, reset them with setup="
         yield from self.history.repetitions()
         if self._has_client_failed and self.crashes:

@@ -2,7 +2,8 @@
 
 An order is a seed: of the scheduler, and of the delays of the steps. For each order, a trial
 without a crash lists its points, and the process then dies at each of them. Each later crash is
-drawn from the transactions that the last process of such a trial has made.
+drawn from the transactions that the last process of such a trial has made. In the first order, the
+answer of each step that a `retry` would repeat is lost once.
 
 Rejected: drawing the first crash, too. A race of three runs then showed in 1 of 300 trials.
 """
@@ -46,6 +47,11 @@ class ClientSearch:
     def learn(self, execution: ClientExecution) -> None:
         """Add the trials that follow from one that has passed."""
         trial = execution.trial
+        if trial.lost is not None:
+            return
+        if trial.order == 0 and not trial.crashes:
+            answers = range(len(execution.history.retried_answers))
+            self._trials += [trial._replace(lost=number) for number in answers]
         if len(trial.crashes) >= self._most_crashes:
             return
         moments = execution.moments

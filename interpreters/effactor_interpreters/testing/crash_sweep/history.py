@@ -3,18 +3,26 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._quoting import quoted
+from effactor.errors import RunStuck, Unencodable
+from effactor.programs._exits import Succeeded
+from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import Reaction
-from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.durable.metrics import function_of
+from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.run_steps import EngineStep, StartRun
+from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
 from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Mapping
 
+    from effactor.programs._exits import Exit
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.held_exceptions import RunRaised
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.testing.crash_sweep.processes import Process
@@ -68,10 +76,23 @@ class TrialHistory:
         generations: Of all runs, the oldest first.
         steps: Those that were started, but for those of child runs and limits.
         fired_timers: The number of sleeps, pauses and timeouts that have ended.
+        retried_answers: The texts of the steps that have returned, and that a `retry` would repeat.
+        lost: The step whose answer was lost, or None.
     """
 
-    def __init__(self, draw_delay: Callable[[], float] = float) -> None:
-        """*draw_delay* returns the seconds for which the next step waits; by default none."""
+    def __init__(self, lost_answer: int | None, draw_delay: Callable[[], float] = float) -> None:
+        """Begin a trial.
+
+        Args:
+            lost_answer: The index in `retried_answers` of the one to lose, if any.
+            draw_delay: Returns the seconds for which the next step waits; by default none.
+        """
+        self.retried_answers: list[str] = []
+        self.lost: DurableStep | None = None
+        self._lost_answer = lost_answer
+        self._retried: DurableStep | None = None  # the next attempt after that loss
+        self._raised: dict[str, RunRaised] = {}  # by the run; the sweep has answered `fail`
+        self._parents: dict[str, str] = {}  # by the child that they wait for
         self.generations: list[Generation] = []
         self.steps: list[DurableStep] = []
         self.fired_timers: int = 0
@@ -121,18 +142,72 @@ class TrialHistory:
             await asyncio.sleep(delay)
         text = step.text if run == RUN else f"run {quoted(run)}: {step.text}"
         self._process.record.note("io", "/run", "/run", text)
+        if isinstance(step.operation, StartRun) and step.operation.is_awaited:
+            self._parents[step.operation.id or default_id(step.key)] = run
         if isinstance(step.operation, EngineStep):
             return  # it does no harm to repeat one, and it never travels to a worker
         self.steps.append(step)
         self._started[run].append(step)
+        if self.lost is not None and self._retried is None and _is_attempt_of(self.lost, step):
+            self._retried = step
         earlier = [each for each in self._unanswered.get(run, ()) if each.text == step.text]
         if earlier:
             same = [each for each in earlier if each.key == step.key]
             self._unanswered[run].remove((same or earlier)[0])
             self._repeated.append(RepeatedStep(run, step.text, has_same_key=bool(same)))
 
+    async def after_step(
+        self, machine: Machine, step: DurableStep, outcome: StepOutcome
+    ) -> StepOutcome:
+        """Lose the answer of a step that has returned, if that is planned."""
+        if isinstance(step.operation, EngineStep) or not machine.is_open(step.position):
+            return outcome
+        has_returned = outcome.body.startswith('{"$ok"')
+        loss = loss_of(step, machine.fiber_at(step.position)) if has_returned else None
+        if loss is None:
+            return outcome
+        self.retried_answers.append(step.text)
+        if len(self.retried_answers) - 1 != self._lost_answer:
+            return outcome
+        self.lost = step
+        if loss == "silence":
+            await asyncio.Event().wait()  # until its timeout cancels it
+            return outcome
+        try:
+            return StepOutcome(machine.values.dumps_exit(loss))
+        except Unencodable:
+            return outcome
+
+    @property
+    def has_lost_in_vain(self) -> bool:
+        """Whether no `retry` has followed a lost answer. Its schedule may not expect that error."""
+        return self.lost is not None and self._retried is None
+
+    def answers_fail(self, raised: RunRaised) -> bool:
+        """Let each exception unwind its run, as under `run_free`."""
+        self._raised.setdefault(raised.id, raised)
+        return True
+
+    def check_no_success_after_fail(self, exits: Mapping[str, Exit[Any, Any]]) -> None:
+        """Raise if a run has succeeded past an exception of its own or of a child."""
+        for raised in self._raised.values():
+            run: str | None = raised.id
+            while run is not None and not isinstance(exits.get(run), Succeeded):
+                run = self._parents.get(run)
+            if run is not None:
+                assert raised.live is not None
+                reason = (
+                    f"{raised.reason}; the sweep has answered fail, and the run {quoted(run)} has "
+                    "then succeeded, but production would have stopped here"
+                )
+                raise RunStuck(raised.id, reason, raised.position) from raised.live.error
+
     def repetitions(self) -> Iterator[str]:
         """Tell of the steps of a dead process that a later one has started again, or anew."""
+        if self.lost is not None and self._retried is not None:
+            key = "the same" if self._retried.key == self.lost.key else "a new"
+            yield f"the answer of the step `{self.lost.text}` was lost after its effect"
+            yield f"its retry was `{self._retried.text}`, with {key} step_key()"
         for step in self._repeated[:_SHOWN_REPETITIONS]:
             key = "the same" if step.has_same_key else "a new"
             what = f"the step `{step.text}`{of_run(step.run)}"
@@ -150,3 +225,9 @@ class TrialHistory:
                 if generation.run in cancelled_runs and Reaction.loads(event.reaction).begun:
                     return True
         return False
+
+
+def _is_attempt_of(lost: DurableStep, step: DurableStep) -> bool:
+    """Tell whether a step of the same run calls the same function, with whatever arguments."""
+    has_same_run = lost.key.rpartition("/")[0] == step.key.rpartition("/")[0]
+    return has_same_run and function_of(lost.operation) == function_of(step.operation)

@@ -60,19 +60,22 @@ class ProgramExecution(Execution):
 
     def __init__(self, subject: Subject, trial: Trial, dead: ExitStack) -> None:
         """*dead* is given what closes a dead process."""
-        super().__init__(subject, TrialHistory(), dead)
+        super().__init__(subject, TrialHistory(trial.lost), dead)
         self.trial: Final = trial
         self.points: list[Point] = []
         self.resumption: Resumption | None = None
         self._sender = Sender(subject.signals, trial.late, self._signal)
         self._cancelled_at = ""  # the text of that point
         self._outcome: Exit[Any, Any] | None = None
+        self._other_exits: dict[str, Exit[Any, Any]] = {}  # if there are other runs
         self._waits: list[str] = []  # what the run last waited for, if it has not ended
         self._was_stored = False
         self._arrival = None if trial.late is None else trial.late.arrival
         moments = [trial.crash, trial.cancel, self._arrival]
         planned = [each for each in moments if isinstance(each, RunMoment)]
-        self._counter = PointCounter(self, planned, lists=trial.crash is None)
+        self._counter = PointCounter(
+            self, planned, lists=trial.crash is None and trial.lost is None
+        )
 
     @override
     def token(self) -> str:
@@ -84,6 +87,8 @@ class ProgramExecution(Execution):
             return "crash"
         if self.trial.cancel is not None and not self._cancelled_at:
             return "cancellation"
+        if self.trial.lost is not None and self.history.lost is None:
+            return "lost answer"
         return None
 
     # ------------------------------------------------------------ processes
@@ -115,13 +120,15 @@ class ProgramExecution(Execution):
             await durable.start(release.program, id=RUN)
         body = await engine.result(RUN)
         if process.disk.run_ids() != [RUN] or process.disk.undelivered_needs():
-            await self._exits_of_all_runs()  # or the check would see only a part of their effects
+            # Or the check would see only a part of their effects.
+            self._other_exits = await self._exits_of_all_runs()
         self._waits = []
         self._outcome = environment.programs.values.loads_exit(body)
 
     @override
     async def _verify(self, system: ActorSystem) -> None:
         assert self._outcome is not None
+        self.history.check_no_success_after_fail(self._other_exits | {RUN: self._outcome})
         if self._subject.check is None and isinstance(self._outcome, Died):
             raise self._outcome.defect
         await self._subject.verify(self._outcome, system)
@@ -224,7 +231,9 @@ class ProgramExecution(Execution):
 
     @override
     def token_without_crash(self) -> str:
-        return self.trial._replace(crash=None, downtime=0, cancel=None, late=None).token()
+        return self.trial._replace(
+            crash=None, downtime=0, cancel=None, late=None, lost=None
+        ).token()
 
     @override
     def story(self) -> Iterator[str]:
@@ -242,7 +251,7 @@ class ProgramExecution(Execution):
             # Nothing had happened then, so it is like the first run.
             if trial.crash == RunMoment(1, BEFORE) and self._subject.upgrade is None:
                 yield "if the check sees the effects of an earlier run, reset them with setup="
-        elif trial.late is None and trial.cancel is None:
+        elif trial.late is None and trial.cancel is None and trial.lost is None:
             yield "it fails without a crash"
         yield from self.history.repetitions()
         for wait in self._waits:

@@ -4,7 +4,8 @@ A trial without a crash lists the points that it passes. From them follow:
 
 * a crash at each point, and from what the resumed run waits for, the downtimes;
 * the arrival of a withheld signal after each transaction;
-* a cancellation at each point, and a crash at each point of the finalizers that it starts.
+* a cancellation at each point, and a crash at each point of the finalizers that it starts;
+* the loss of the answer of each step that a `retry` would repeat.
 
 Three rules keep the number of trials proportional to the length of the run. A trial has at most one
 crash, one late signal and one cancellation. A point that several trials pass is used once. And the
@@ -48,6 +49,7 @@ class TrialSearch:
             self._trials.append(Trial(seed, late=LateSignal(number, "last")))
         self._cancellations: deque[Trial] = deque()
         self._places: set[str] = set()
+        self._lost_steps: set[str] = set()
         self._kinds: set[str] = set()
         self._first_of_their_kinds: set[Trial] = set()
 
@@ -65,6 +67,8 @@ class TrialSearch:
     def learn(self, execution: ProgramExecution) -> None:
         """Add the trials that follow from one that has passed."""
         trial = execution.trial
+        if trial.lost is not None:
+            return
         if trial.crash is not None:
             is_first_restart = not trial.downtime and _arrival_of(trial) not in {"down", "restart"}
             if is_first_restart and execution.resumption is not None:
@@ -74,6 +78,7 @@ class TrialSearch:
                 self._add_crashes_in_finalizers(trial, execution.points)
         else:
             self._add_points(trial, execution.points)
+            self._add_lost_answers(trial, execution.history.retried_answers)
             if trial.late is not None and trial.late.arrival == "last":
                 self._add_arrivals(trial, trial.late, execution.points)
 
@@ -85,6 +90,11 @@ class TrialSearch:
             self._add_crash(trial, point)
             if point.can_cancel:
                 self._cancellations.append(trial._replace(cancel=point.moment))
+
+    def _add_lost_answers(self, trial: Trial, steps: list[str]) -> None:
+        new_steps = [number for number, step in enumerate(steps) if step not in self._lost_steps]
+        self._lost_steps.update(steps)
+        self._trials += [trial._replace(lost=number) for number in new_steps]
 
     def _add_crashes_in_finalizers(self, trial: Trial, points: list[Point]) -> None:
         # What a finalizer finds depends on where the run was cancelled, so each of its points

@@ -107,6 +107,10 @@ def crash_sweep(
     * Each signal comes early, after each transaction, while the process is down, or never. A run
       that would wait for ever gets it at last, so each run ends.
     * The run is cancelled at each point, and the process dies at each point of its finalizers.
+    * The answer of each step that a `retry` would repeat is lost, after its effect.
+
+    An exception that nothing catches would make the run stuck. The sweep answers `fail`, so that
+    the check sees the finalizers. It fails if the run, or a parent, then succeeds.
 
     For several runs, pass a client, `async def scenario(durable)`, which starts, signals and
     cancels them, and begins again after each crash. Each step then waits for up to 10 virtual
@@ -469,6 +473,9 @@ class _SweepFindings:
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
+        if execution.history.has_lost_in_vain:
+            self.leave_out("lost answers that the schedule of a retry does not repeat")
+            return True
         if execution.has_skipped_awaits:
             self.leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
         self._programs_run |= {each.journal[0].key for each in execution.history.generations}

@@ -14,10 +14,11 @@ _TOKEN: Final = re.compile(
     r"crash-(?P<crash>0|\d+\.\d+)-down-(?P<downtime>\d+)"
     r"(-cancel-(?P<cancel>\d+\.\d+))?"
     r"(-signal-(?P<signal>\d+)-(?P<arrival>last|down|restart|\d+\.\d+))?"
+    r"(-lost-(?P<lost>\d+))?"
     r"-seed-(?P<seed>\d+)"
 )
 _CLIENT_TOKEN: Final = re.compile(
-    r"order-(?P<order>\d+)(-crash-\d+\.\d+-down-\d+)*-seed-(?P<seed>\d+)"
+    r"order-(?P<order>\d+)(-crash-\d+\.\d+-down-\d+)*(-lost-(?P<lost>\d+))?-seed-(?P<seed>\d+)"
 )
 _CRASH: Final = re.compile(r"-crash-(\d+\.\d+)-down-(\d+)")
 
@@ -96,6 +97,7 @@ class Trial(NamedTuple):
         downtime: Seconds until the next process starts.
         cancel: When the run is cancelled; None for never.
         late: None if each signal is sent as soon as the run exists.
+        lost: The index of the retried step whose answer is lost; None for none.
     """
 
     seed: int
@@ -103,6 +105,7 @@ class Trial(NamedTuple):
     downtime: int = 0
     cancel: RunMoment | None = None
     late: LateSignal | None = None
+    lost: int | None = None
 
     def token(self) -> str:
         """Write it as a text that `from_token` reads."""
@@ -114,7 +117,7 @@ class Trial(NamedTuple):
             arrival = self.late.arrival
             when = arrival.dumps() if isinstance(arrival, RunMoment) else arrival
             token += f"-signal-{self.late.number}-{when}"
-        return f"{token}-seed-{self.seed}"
+        return f"{token}{_lost_text(self.lost)}-seed-{self.seed}"
 
     @classmethod
     def from_token(cls, token: str) -> Self:
@@ -122,7 +125,7 @@ class Trial(NamedTuple):
         found = _TOKEN.fullmatch(str(token))
         if found is None:
             raise BadToken(token, "it is not the token of a crash sweep of one program")
-        trial = cls(int(found["seed"]), downtime=int(found["downtime"]))
+        trial = cls(int(found["seed"]), downtime=int(found["downtime"]), lost=_lost_in(found))
         if found["crash"] != "0":
             trial = trial._replace(crash=RunMoment.loads(found["crash"]))
         if found["cancel"]:
@@ -131,6 +134,14 @@ class Trial(NamedTuple):
             late = LateSignal(int(found["signal"]), _arrival_of(found["arrival"]))
             trial = trial._replace(late=late)
         return trial
+
+
+def _lost_text(lost: int | None) -> str:
+    return "" if lost is None else f"-lost-{lost}"
+
+
+def _lost_in(token: re.Match[str]) -> int | None:
+    return None if token["lost"] is None else int(token["lost"])
 
 
 def _arrival_of(text: str) -> Arrival:
@@ -155,16 +166,18 @@ class ClientTrial(NamedTuple):
         seed: That of the sweep.
         order: Which of its orders of events this trial has, from 0.
         crashes: One for each process but the last.
+        lost: As in `Trial`.
     """
 
     seed: int
     order: int
     crashes: tuple[PlannedCrash, ...] = ()
+    lost: int | None = None
 
     def token(self) -> str:
         """Write it as a text that `from_token` reads."""
         crashes = [f"-crash-{each.moment.dumps()}-down-{each.downtime}" for each in self.crashes]
-        return f"order-{self.order}{''.join(crashes)}-seed-{self.seed}"
+        return f"order-{self.order}{''.join(crashes)}{_lost_text(self.lost)}-seed-{self.seed}"
 
     @classmethod
     def from_token(cls, token: str) -> Self:
@@ -176,4 +189,4 @@ class ClientTrial(NamedTuple):
             PlannedCrash(RunMoment.loads(moment), int(downtime))
             for moment, downtime in _CRASH.findall(token)
         ]
-        return cls(int(found["seed"]), int(found["order"]), tuple(crashes))
+        return cls(int(found["seed"]), int(found["order"]), tuple(crashes), _lost_in(found))

@@ -1,0 +1,177 @@
+"""`HeldException`: what is stored of the exception at which a run is stuck, and the answers to it.
+
+The event at which the exception was raised stays unsettled. An answer changes only that event, and
+the next replay then gets past it. No settled event ever changes.
+
+Rejected: automatic retries. A step that raises after its effect would repeat that unasked.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
+
+from effactor._quoting import quoted
+from effactor.errors import RunStuck, Undecodable
+from effactor_interpreters.durable.events import RESUMED, Reaction, to_json
+from effactor_interpreters.durable.performer import LOG, error_of
+from effactor_interpreters.fibers.context_variables import using
+
+if TYPE_CHECKING:
+    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.metrics import RunMetrics
+    from effactor_interpreters.durable.traces import RunTrace
+    from effactor_interpreters.storage.values import Values
+
+Repair = Literal["resume", "fail"]
+"""What an operator can say only about a stuck run."""
+
+_BOUNDARY: Final = ", or declare the exception with refine, without which no {} passes it on"
+FORK_BOUNDARY: Final = _BOUNDARY.format("fork")
+_CHILD_BOUNDARY: Final = _BOUNDARY.format("child run")
+
+
+class HeldException(NamedTuple):
+    """An exception that nothing in the program of a run catches. Its JSON is a file format.
+
+    Attributes:
+        event: The number of the unsettled event in whose reaction it was raised.
+        cause: What has raised what. It is the same for all runs with this bug.
+        way_out: What an operator can do.
+        body: The exception, encoded as an exit; empty if that is not possible.
+        traceback: For readers.
+        position: That of the step whose exception it is; empty if it is that of the program's code.
+        step: The text of that step.
+        key: Its idempotency key.
+        retry_position: Where the `retry` has ended of whose failure `or_defect` has made it.
+        is_interruptible: Whether a cancellation takes its place. It does not in a finalizer.
+        limits: The name of the limit of each permit that the run holds, or is in line for.
+        children: The ids of the child runs for which it waits.
+    """
+
+    event: int
+    cause: str
+    way_out: str
+    body: str
+    traceback: str
+    position: str
+    step: str
+    key: str
+    retry_position: str
+    is_interruptible: bool
+    limits: list[str]
+    children: list[str]
+
+    @property
+    def reason(self) -> str:
+        """Why its run is stuck, and the way out."""
+        return f"{self.cause}; {self.way_out}"
+
+    def of_child_run(self) -> Self:
+        """Say that the parent does not get it."""
+        if self.way_out.endswith(FORK_BOUNDARY):
+            return self
+        return self._replace(way_out=self.way_out + _CHILD_BOUNDARY)
+
+    def is_like(self, other: HeldException | None) -> bool:
+        """Tell whether a replay has only found again what is known."""
+        return other is not None and other.event == self.event and other.cause == self.cause
+
+    def answered(self, event: JournalEvent, answer: Repair | Literal["cancel"]) -> JournalEvent:
+        """Return its event as an answer changes it."""
+        if answer == "resume" and self.position:
+            return event._replace(kind="set aside", detail=RESUMED, reaction="{}")
+        reaction = Reaction.loads(event.reaction)
+        if answer == "fail":
+            reaction.raises = True
+        elif answer == "cancel":
+            reaction.interrupts = True
+        elif self.retry_position:
+            reaction.retries.append(self.retry_position)
+        return event._replace(reaction=reaction.dumps())
+
+    def dumps(self) -> str:
+        """Encode it."""
+        return to_json(self._asdict())
+
+    @classmethod
+    def loads(cls, text: str) -> Self | None:
+        """Decode it; None for an empty or damaged text."""
+        with suppress(ValueError, TypeError):
+            return cls(**json.loads(text))
+        return None
+
+
+class LiveException(NamedTuple):
+    """A held exception in the process whose machine has met it.
+
+    Attributes:
+        error: With its frames.
+        logged: The same without secrets.
+        event: The unsettled event.
+        program: The name of the program.
+        trace: That of the run, if any.
+    """
+
+    error: BaseException
+    logged: BaseException
+    event: JournalEvent
+    program: str
+    trace: RunTrace | None
+
+
+@final
+class RunRaised(RunStuck):
+    """A run is stuck at an exception. Users get `for_caller` instead.
+
+    Attributes:
+        held: What is stored.
+        live: None if it was read from the store.
+    """
+
+    def __init__(self, run: str, held: HeldException, live: LiveException | None = None) -> None:
+        super().__init__(run, held.reason, held.position)
+        self.held: Final = held
+        self.live: Final = live
+
+    def of_child_run(self) -> RunRaised:
+        """Say that the parent does not get the exception."""
+        return RunRaised(self.id, self.held.of_child_run(), self.live)
+
+    def for_caller(self, values: Values) -> RunStuck:
+        """Make the error of `Durable.result`. It lacks its cause if that cannot be decoded."""
+        error = RunStuck(self.id, self.reason, self.position)
+        if self.live is not None:
+            error.__cause__ = self.live.error
+            return error
+        error.add_note(self.held.traceback)
+        with suppress(Undecodable):
+            error.__cause__ = error_of(values.loads_exit(self.held.body))
+        return error
+
+    def report(self, metrics: RunMetrics) -> None:
+        """Log and count a run that has just become stuck."""
+        live = self.live
+        assert live is not None
+        metrics.run_stuck(live.program)
+        text = str(self)
+        if self.held.step:
+            text += f" (step `{self.held.step}`, key {quoted(self.held.key)})"
+        trace_id = "" if live.trace is None else live.trace.trace_id()
+        if trace_id:
+            text += f" (trace_id={trace_id})"
+        # Within its trace, for the handlers and filters that read the current span.
+        with using({} if live.trace is None else live.trace.values()):
+            LOG.error("%s", text, exc_info=live.logged)
+
+
+def refusal_of(repair: Repair, run: str, state: str) -> ValueError:
+    """Make the error for a repair that does not fit the state of a run."""
+    if state == "stuck":
+        why = "is stuck, but not at an exception; mend what its status names, or terminate it"
+    elif state == "running":
+        why = "is running, and not stuck; wait for its end, or cancel it"
+    else:
+        why = f"has ended as {state}, which is final; start a run with another id"
+    return ValueError(f"{repair}: the run {quoted(run)} {why}")

@@ -1,0 +1,121 @@
+"""Whether a program catches an error that is about to pass a finalizer, or to leave a branch.
+
+The error is carried outwards as `unwind` would carry it, but past the finalizers. A fork is a
+boundary, because nobody knows yet who will wait for it. The forks of a stream are none.
+
+Only a do-block itself knows whether it catches an exception. To ask, the exception is thrown into
+it, which spoils the block. So that is done only in a replayed copy of the run.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from effactor.errors import HandlerFailed, is_one_of
+from effactor_interpreters.fibers import frames as kinds
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
+from effactor_interpreters.fibers.parallel import AllExits, EnoughSuccesses, group_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from types import GeneratorType
+
+    from effactor_interpreters.fibers.fiber import Fiber
+
+_TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH, kinds.RETRY})
+
+
+class _Error(NamedTuple):
+    kind: int
+    exception: BaseException
+
+
+def is_undeclared(kind: int, error: object) -> bool:
+    """Tell a defect, and the failure that only wraps one of a handler, from a declared failure."""
+    return kind == DEFECT or isinstance(error, HandlerFailed)
+
+
+def outwards(fiber: Fiber) -> Iterator[Fiber]:
+    """Yield a fiber and those that wait for it, up to the whole program or a fork."""
+    yield fiber
+    while fiber.parent is not None and not fiber.is_fork:
+        fiber = fiber.parent
+        yield fiber
+
+
+def frames_of(fiber: Fiber) -> Iterator[tuple[int, Any]]:
+    """Yield the kind and the payload of each frame of a fiber that waits, the innermost first."""
+    frames = fiber.frames
+    while frames is not None:
+        kind, payload, frames = frames
+        yield kind, payload
+
+
+def is_caught(fiber: Fiber, kind: int, exception: BaseException, *, may_spoil: bool) -> bool | None:
+    """Tell whether something catches an undeclared error. None is: only a spoiled block knows."""
+    error = _Error(kind, exception)
+    for each in outwards(fiber):
+        for frame_kind, payload in _frames_reached(each):
+            if frame_kind == kinds.BLOCK and payload.gi_frame is not None:
+                if not may_spoil:
+                    return None
+                escaped = _thrown_into(each, payload, error)
+                if escaped is None:
+                    return True
+                error = escaped
+            elif frame_kind == kinds.OR_DEFECT:
+                error = error._replace(kind=DEFECT)
+            elif _takes(frame_kind, payload, error):
+                return True
+        if each.interrupted and error.kind == FAILURE:
+            return False  # the interrupt replaces it; only a defect reaches the parent then
+        if _is_collected(each, error):
+            return True
+    return False
+
+
+def _frames_reached(fiber: Fiber) -> Iterator[tuple[int, Any]]:
+    """Yield the frames up to the one at which an interrupt that waits would replace an error."""
+    masked = fiber.masked
+    for kind, payload in frames_of(fiber):
+        if fiber.interrupted and not masked:
+            return
+        if kind == kinds.AFTER and payload[0] == INTERRUPT:
+            return
+        is_mask = kind == kinds.ACQUIRE and not payload.interruptible
+        if is_mask or kind in {kinds.AFTER, kinds.MASK}:
+            masked -= 1
+        yield kind, payload
+
+
+def _thrown_into(fiber: Fiber, block: GeneratorType[Any, Any, Any], error: _Error) -> _Error | None:
+    """Return the undeclared error that leaves a block; None if the block continues or returns."""
+    try:
+        block.throw(error.exception)
+    except StopIteration:
+        return None
+    except BaseException as raised:
+        if raised is error.exception:
+            return error
+        kind, other = fiber.raised(raised)
+        return _Error(kind, raised) if is_undeclared(kind, other) else None
+    return None
+
+
+def _takes(frame_kind: int, payload: Any, error: _Error) -> bool:
+    if frame_kind == kinds.EXIT:
+        return True
+    if frame_kind == kinds.REFINE:
+        return is_one_of(error.exception, payload)
+    if frame_kind == kinds.CATCH:
+        return error.kind == FAILURE and is_one_of(error.exception, payload.classes)
+    return error.kind == FAILURE and frame_kind in _TAKE_ANY_FAILURE
+
+
+def _is_collected(branch: Fiber, error: _Error) -> bool:
+    group = group_of(branch)
+    if group is None or group.decided is not None:
+        return False
+    if isinstance(group, EnoughSuccesses):
+        return error.kind == FAILURE
+    return isinstance(group, AllExits)
