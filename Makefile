@@ -135,7 +135,7 @@ campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the depend
 
 # -- Demos
 
-demo: venv ## run a shop, find its race, kill and resume it, and refuse a bad deployment
+demo: venv ## run a shop, find its race, kill it, repair a bug, and refuse a bad deployment
 	@$(INSTALL) -e ".[cli,ui]"
 	@python docs/examples/checkout/demo.py build/demo
 

@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import io
+import logging
 import multiprocessing
 import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
@@ -42,6 +44,8 @@ from effactor import (
     handler,
     program,
 )
+from effactor.cli._main import main as command
+from effactor.coordination import Limit
 from effactor.interpreters import Durable, crash_sweep
 
 TOPIC = "durable"
@@ -50,6 +54,7 @@ MILLI: Final = 1e3
 WEEK: Final = 7 * 86_400
 WAITING: Final = 10_000
 OURS: Final = "effactor"
+MAILS: Final = Limit("mails", 2)
 
 
 def nothing(number: int) -> int:
@@ -61,6 +66,43 @@ def counting(steps: int) -> Do[int]:
     for number in range(steps):
         yield from free_call(nothing, number)
     return steps
+
+
+def raising(number: int) -> int:
+    raise KeyError(number)
+
+
+@program
+def catching(steps: int) -> Do[int]:
+    for number in range(steps):
+        with suppress(KeyError):
+            yield from free_call(raising, number)
+    return steps
+
+
+class Mailer:
+    """It raises until it is mended, and notes how many mails it has had at once."""
+
+    def __init__(self) -> None:
+        self.is_mended = False
+        self.at_once = 0
+        self.most_at_once = 0
+
+    async def render(self) -> None:
+        if not self.is_mended:
+            raise KeyError("template")
+
+    async def send(self) -> None:
+        self.at_once += 1
+        self.most_at_once = max(self.most_at_once, self.at_once)
+        await asyncio.sleep(0.001)
+        self.at_once -= 1
+
+
+@program
+def mail(mailer: Mailer) -> Do[None]:
+    yield from free_call(mailer.render)
+    yield from MAILS.with_permit(free_call(mailer.send))
 
 
 @program
@@ -96,6 +138,8 @@ async def rows(effort: Effort) -> list[Row]:
         folder = Path(name)
         return [
             *await _steps(effort, folder),
+            *await _caught(effort, folder / "caught.db"),
+            await _resume_all(effort, folder / "stuck.db"),
             await _replay(effort, folder / "replay.db"),
             await _longest_hold(effort, folder / "long.db"),
             *_waiting(effort, folder / "waiting.db"),
@@ -162,6 +206,52 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                     detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
                     made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
     return made
+
+
+async def _caught(effort: Effort, path: Path) -> list[Row]:
+    ids = map(str, count())
+    made: list[Row] = []
+    async with ActorSystem() as system, Durable(system, path, [counting, catching]) as durable:
+
+        async def run(function: Callable[[int], Any], steps: int) -> None:
+            await durable.run(function(steps), id=next(ids))
+
+        for steps in (40, effort.times(2_000)):
+            ways = {"plain": partial(run, counting, steps), "caught": partial(run, catching, steps)}
+            _, processor = await timed(effort.times(5), steps, ways)
+            what = f"a step that raises and is caught, against a plain one, in a run of {steps:,}"
+            detail = f"a plain step has {processor.seconds('plain') * MILLI:.2g} ms of CPU"
+            ratio = processor.ratio("caught", "plain")
+            made.append(Row(TOPIC, what, ratio, "x", detail, 2, at_least=False))
+    return made
+
+
+async def _resume_all(effort: Effort, path: Path) -> Row:
+    """Measure from one command to the end of the last run."""
+    ids = [f"mail-{number}" for number in range(effort.times(1_000))]
+    mailer = Mailer()
+    async with (
+        ActorSystem() as system,
+        Durable(system, path, [mail], shared={"mailer": mailer}) as durable,
+    ):
+        logging.disable(logging.ERROR)
+        try:
+            runs = (durable.run(mail(mailer), id=run) for run in ids)
+            await asyncio.gather(*runs, return_exceptions=True)
+        finally:
+            logging.disable(logging.NOTSET)
+        mailer.is_mended = True
+        used = time.process_time()
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+            await asyncio.to_thread(
+                command, ["runs", "resume", str(path), ids[0], "--all", "--yes"]
+            )
+        await asyncio.gather(*map(durable.result, ids))
+        seconds = time.process_time() - used
+    if mailer.most_at_once > MAILS.size:
+        raise AssertionError(f"{mailer.most_at_once} mails were sent at once")
+    detail = f"of CPU, with the command; at most {mailer.most_at_once} at once, of a limit of 2"
+    return Row(TOPIC, f"resume {len(ids):,} stuck runs", seconds, "s", detail, at_least=False)
 
 
 async def at_once(run: Callable[[int], Awaitable[int]], runs: int, steps: int) -> None:

@@ -37,11 +37,11 @@ VIEWS: Final = {
     "a deep page": "./?after=succeeded+{deep}+t",
     "an id that no stuck run has": "./?id=t-&state=stuck",
     "one cause": "{cause}",
-    "restart all": "{restart_all}",
+    "resume all": "{resume_all}",
     "one run": "run?id=t-105",
     "a run of 1,000 steps": "run?id=long",
     "a run with 5,000 children": "run?id=nightly",
-    "restart": "restart?id=t-101",
+    "terminate": "terminate?id=t-105",
     "actors": "actors",
     "limits and schedules": "limits",
     "replicas": "replicas",
@@ -90,8 +90,8 @@ async def _slowest_view(
             await database.write(partial(sample.add_copies, RUNS))
         after_filling()
         async with clients.mounted(durable) as web:
-            cause = clients.links(await web.get("./?state=failed"), "cause?")[0]
-            names = {"cause": cause, "restart_all": cause.replace("cause", "restart-all")}
+            cause = clients.links(await web.get("./?state=stuck"), "cause?")[0]
+            names = {"cause": cause, "resume_all": cause.replace("cause", "resume-all")}
             milliseconds: dict[str, float] = {}
             for view, path in VIEWS.items():
                 samples: list[float] = []

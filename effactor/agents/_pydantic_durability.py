@@ -8,7 +8,7 @@ Here each operation is a checkpoint. Their names are a file format, and a part o
 * A tool call is known by the tool's name and the arguments as the model has sent them. Validation
   may add defaults that differ each time, and a deployment may move the tool to another toolset.
 * An output function is not stored, as its result may be of any type. It has a key by its number.
-* A response that was cut off is stored only when another call begins. So `retries` and `restart`
+* A response that was cut off is stored only when another call begins. So `retries` and `resume`
   ask again, perhaps with more tokens, and do not fail at the same response for good.
 
 This module uses recent names of pydantic-ai, and `_AnyModelOrToolset` private ones, which may

@@ -110,7 +110,7 @@ STORES = [
     "runs list {}",
     "runs show {} a",
     "runs result {} a",
-    "runs restart {} a",
+    "runs resume {} a",
     "runs signal {} a b",
     "runs cancel {} a",
     "outbox list {}",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import re
 import sqlite3
@@ -102,7 +103,7 @@ async def end_survey(where):
 
 @program
 def visit(number):
-    yield from free_call(divmod, 1, number % 22)
+    yield from free_call(divmod, 1, number % 22).refine(ZeroDivisionError)
 
 @program
 def tour():
@@ -111,6 +112,16 @@ def tour():
 async def take_tour(where):
     async with ActorSystem() as system, Durable(system, where, [tour, visit]) as durable:
         await durable.run(tour(), id="tour")
+
+@program
+def job(text):
+    yield from Limit("jobs", 9).with_permit(free_call(int, text[0]))
+
+async def begin_jobs():
+    async with ActorSystem() as system, Durable(system, "shop.db", [*PROGRAMS, job]) as durable:
+        for text in ("a1", "a2", "a3", "b"):
+            await durable.start(job(text), id=f"job-{text}")
+            await until(durable, f"job-{text}", lambda status: status.state == "stuck")
 
 @program
 def door():
@@ -394,19 +405,22 @@ def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: She
             assert len(data(shop, "list shop.db")) == 4
             assert data(shop, "check shop.db purchases") == []
             lines(shop, "signal shop.db waiting approved [1,2]")
-            assert data(shop, "cancel shop.db other")["cancelled"]
+            assert data(shop, "cancel shop.db other")["id"] == "other"
             assert owner.communicate(timeout=30)[0] == "[1, 2]\nthe run 'other' was cancelled\n"
         finally:
             owner.kill()
-    assert lines(shop, "cancel shop.db waiting") == ["already ended: succeeded"]
+    assert (
+        "has ended already, as succeeded"
+        in shop.effactor("runs", "cancel", "shop.db", "waiting").err
+    )
 
 
 @pytest.mark.search
-def test_a_stuck_run_says_why_and_ends_by_force(shop: Shell) -> None:
+def test_a_stuck_run_says_why_and_can_be_terminated(shop: Shell) -> None:
     python("resume([], 'waiting', lambda status: status.state == 'stuck')")
     assert lines(shop, "show shop.db waiting")[-1].startswith("stuck: its program order is not")
-    assert lines(shop, "cancel shop.db waiting") == ["cancellation stored; the run is stuck"]
-    assert data(shop, "cancel shop.db waiting --force")["state"] == "cancelled"
+    assert lines(shop, "cancel shop.db waiting") == ["cancel: stored; the run is stuck"]
+    assert data(shop, "terminate shop.db waiting")["state"] == "cancelled"
 
 
 @pytest.mark.search
@@ -431,14 +445,43 @@ def test_result_prints_how_a_run_has_ended_and_does_not_wait(shop: Shell) -> Non
 
 
 @pytest.mark.search
-def test_restart_continues_only_a_failed_run(shop: Shell) -> None:
-    refusal = shop.effactor("runs", "restart", "shop.db", "paid")
-    assert refusal.status == 2
-    assert "has not failed, it is succeeded" in refusal.err
-    assert "from 1 to 2" in shop.effactor("runs", "restart", "shop.db", "declined", "--at", "9").err
-    assert lines(shop, "restart shop.db declined") == ["restarted"]
-    shown = lines(shop, "show shop.db declined")
-    assert shown[1:] == ["1 TIME restart after Declined: too much", "running"]
+def test_a_verb_that_does_not_fit_says_why(shop: Shell) -> None:
+    for command, why in {
+        "resume paid": "has ended as succeeded",
+        "fail waiting": "is running, and not stuck",
+        "terminate declined": "has ended already, as failed",
+        "resume declined --all": "has ended as failed",
+        "cancel waiting --all": "is running, and has no cause",
+    }.items():
+        verb, *arguments = command.split()
+        refusal = shop.effactor("runs", verb, "shop.db", *arguments)
+        assert refusal.status == 2
+        assert why in refusal.err
+
+
+@pytest.mark.search
+def test_show_and_check_tell_of_the_exception_of_a_stuck_run(shop: Shell) -> None:
+    python("begin_jobs()")
+    shown = lines(shop, "show shop.db job-b")
+    assert {"permits: 'jobs'", "step: call int('b')"} <= set(shown)
+    assert any(line.startswith("key: job-b/") for line in shown)
+    assert "Traceback (most recent call last):" in shown
+    assert lines(shop, "check shop.db purchases")[1] == "apart from that, stuck at an exception: 4"
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("verb", ["resume", "fail", "terminate"])
+def test_a_verb_for_all_runs_of_a_cause_first_says_how_many(
+    shop: Shell, verb: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    python("begin_jobs()")
+    monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
+    declined = shop.effactor("runs", verb, "shop.db", "job-a2", "--all")
+    assert declined.err.startswith(f"{verb} 3 runs of job: its step `int` has raised ValueError")
+    assert len(data(shop, "list shop.db --state stuck")) == 4
+    done = shop.effactor("runs", verb, "shop.db", "job-a2", "--all", "--yes")
+    assert done.out == f"{verb}: stored for 3 of 3 runs\n"
+    assert [run["id"] for run in data(shop, "list shop.db --state stuck")] == ["job-b"]
 
 
 @pytest.mark.search
@@ -540,7 +583,7 @@ def test_wrong_input_is_one_line(shop: Shell, monkeypatch: pytest.MonkeyPatch) -
         "list shop.db --state done": "'done' is not one of 'running', ",
         "show shop.db nobody": "has no run with the id 'nobody'",
         "signal shop.db nobody x": "has no run with the id 'nobody'",
-        "cancel shop.db nobody --force": "has no run with the id 'nobody'",
+        "terminate shop.db nobody": "has no run with the id 'nobody'",
         "signal shop.db paid x": "the run 'paid' has ended",
         "signal shop.db waiting x {a:1}": "VALUE must be JSON",
         "signal shop.db waiting x False": "VALUE must be JSON",

@@ -82,7 +82,7 @@ def test_the_runs_of_the_readme(page: Page, save: Callable[[str], None]) -> None
     with idle_owner("shop.db"), serving("shop.db") as address:
         page.goto(address)
         page.goto(urljoin(address, "./"))
-        assert "the bank does not answer" in page.inner_text("main")
+        assert "has raised KeyError" in page.inner_text("main")
         save("readme-runs.png")
 
 

@@ -76,9 +76,9 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.status("8"), LookupError, "'8'; start it first"),
     (signal_too_late, LookupError, "'7' has ended"),
     (lambda d: d.result("5"), LookupError, "no run with the id '5'"),
-    (lambda d: d.restart("6"), LookupError, "no run with the id '6'"),
-    (lambda d: d.restart("8", at=0), ValueError, "at must be"),
-    (lambda d: d.restart("8", at="1"), TypeError, "at must be"),
+    (lambda d: d.resume("6"), LookupError, "no run with the id '6'"),
+    (lambda d: d.fail("6"), LookupError, "no run with the id '6'"),
+    (lambda d: d.terminate("6"), LookupError, "no run with the id '6'"),
     (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
     (lambda d: d.runs(program=order(1)), TypeError, "a function with @program, or its name"),
     (lambda d: d.runs(since=datetime(2026, 1, 1)), ValueError, "needs a time zone"),  # noqa: DTZ001

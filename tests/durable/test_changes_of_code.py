@@ -395,13 +395,13 @@ def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -
 
 @pytest.mark.search
 @simulated
-async def test_only_force_ends_a_stuck_run() -> None:
+async def test_only_terminate_ends_a_stuck_run() -> None:
     await life(version(), 60)
     async with process() as durable:
         await durable.cancel("r")
         await asyncio.sleep(1)
         assert (await durable.status("r")).state == "stuck"
-        assert await durable.cancel("r", force=True)
+        assert await durable.terminate("r")
     with pytest.raises(RunCancelled):
         await life(version())
 

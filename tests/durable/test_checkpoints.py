@@ -205,18 +205,15 @@ async def pay_then_fail_and_log() -> str:
         raise
 
 
-@pytest.mark.parametrize(("at", "calls"), [(None, [1]), (1, [1, 1])])
-async def test_a_restart_continues_at_the_failed_call_unless_it_is_told_where(
-    engine: Engine, at: int | None, calls: list[int]
-) -> None:
+async def test_a_resume_continues_at_the_failed_call(engine: Engine) -> None:
     OUTSIDE.body = pay_then_fail_and_log
     async with engine.process(main) as durable:
-        with pytest.raises(BusyError):
+        with pytest.raises(RunStuck, match="BusyError"):
             await durable.run(main(), id=engine.id)
         OUTSIDE.is_first = False
-        await durable.restart(engine.id, at)
+        await durable.resume(engine.id)
         assert await durable.result(engine.id) == "paid by the first bank"
-    assert OUTSIDE.calls == calls
+    assert OUTSIDE.calls == [1]
 
 
 async def test_prune_deletes_the_checkpoints_of_ended_runs_only(engine: Engine) -> None:
@@ -387,12 +384,12 @@ async def test_an_exception_that_was_handled_stays_when_the_attempt_fails_later(
     OUTSIDE.reset()
     OUTSIDE.body = partial(checkpoint, "all", body)
     async with process(main) as durable:
-        with pytest.raises(BusyError):
+        with pytest.raises(RunStuck, match="BusyError"):
             await durable.run(main(), id="r")
         OUTSIDE.is_first = False
         OUTSIDE.body = partial(checkpoint, "all", lambda: checkpoint("first bank", fail_at_first))
-        await durable.restart("r")
-        with pytest.raises(BusyError):
+        await durable.resume("r")
+        with pytest.raises(RunStuck, match="BusyError"):
             await durable.result("r")
 
 
@@ -606,10 +603,10 @@ async def test_a_stored_exception_that_ends_a_repetition_in_a_group_is_forgotten
             await hang_at_first()
             raise ExceptionGroup("all have failed", [error]) from None
 
-    with pytest.raises(ExceptionGroup):
+    with pytest.raises(RunStuck, match="ExceptionGroup"):
         await in_two_lives(body)
     async with process(main) as durable:
-        await durable.restart("r")
+        await durable.resume("r")
         assert await durable.result("r") == 1
 
 
@@ -680,7 +677,7 @@ async def test_a_timeout_inside_of_a_step_does_not_end_it() -> None:
 
 
 @pytest.mark.search
-async def test_a_restart_keeps_the_checkpoints_of_a_repetition_that_failed_before_them(
+async def test_a_resume_keeps_the_checkpoints_of_a_repetition_that_failed_before_them(
     engine: Engine,
 ) -> None:
     async def body() -> None:
@@ -694,10 +691,10 @@ async def test_a_restart_keeps_the_checkpoints_of_a_repetition_that_failed_befor
     await start_and_hang(engine)
     OUTSIDE.body = failing
     async with engine.process(main) as durable:
-        with pytest.raises(BusyError):
+        with pytest.raises(RunStuck, match="BusyError"):
             await ticking(durable.result(engine.id))
         OUTSIDE.body = body
-        await durable.restart(engine.id)
+        await durable.resume(engine.id)
         await durable.result(engine.id)
     assert OUTSIDE.calls == [1]
 

@@ -323,7 +323,7 @@ def changed_middle() -> Any:
 
 @pytest.mark.search
 @on_every_engine
-async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_parent(
+async def test_terminate_returns_permits_cancels_children_and_tells_the_parent(
     engine: Engine,
 ) -> None:
     SEEN.clear()
@@ -336,7 +336,7 @@ async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_paren
     async with engine.process(grandparent, changed_middle(), tidy, passer) as durable:
         with pytest.raises(RunStuck):
             await ticking(durable.result("middle"))
-        await durable.cancel("middle", force=True)
+        await durable.terminate("middle")
         assert await ticking(durable.result(engine.id)) == "the run 'middle' was cancelled"
         await ticking(durable.result("next"))
         with pytest.raises(RunCancelled):

@@ -309,11 +309,11 @@ def refuse() -> None:
     raise BusyError
 
 
-async def test_a_reset_repeats_a_step_with_its_old_key_and_a_restart_with_a_new_one(
+async def test_a_reset_repeats_a_step_with_its_old_key(
     engine: Engine,
 ) -> None:
     KEYS.clear()
-    main = as_main(free_call(refuse))
+    main = as_main(free_call(refuse).refine(BusyError))
     client = await connected(engine.where)
     reset = service.ResetWorkflowExecutionRequest(
         namespace=client.namespace, workflow_task_finish_event_id=4, request_id="first task"
@@ -325,11 +325,7 @@ async def test_a_reset_repeats_a_step_with_its_old_key_and_a_restart_with_a_new_
         await client.workflow_service.reset_workflow_execution(reset)
         with pytest.raises(BusyError):
             await ticking(durable.result("r"))
-        await durable.restart("r")
-        with pytest.raises(BusyError):
-            await ticking(durable.result("r"))
     assert KEYS[1] == KEYS[0]
-    assert KEYS[2] != KEYS[0]
 
 
 async def test_start_in_a_transaction_is_refused(engine: Engine) -> None:

@@ -7,7 +7,6 @@ forgets the run after each task, and the history of the run goes through the `Re
 from __future__ import annotations
 
 import asyncio
-import re
 import time
 from contextlib import suppress
 from dataclasses import dataclass
@@ -270,7 +269,7 @@ async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps(engine
         assert await other.cancel(engine.id)
         async with engine.process(holding) as durable:
             await engine.waits(durable, "signal 'undone'")
-            assert await other.cancel(engine.id, force=True)  # not stuck: its finalizer continues
+            assert await other.cancel(engine.id)  # its finalizer continues
         assert len(SEEN) == 1
         with pytest.raises(RunCancelled):
             await engine.finish(holding, signals="undone")
@@ -357,13 +356,13 @@ async def test_a_waiting_run_gets_the_timeout_of_new_code_without_an_event(engin
         await engine.finish(as_main(waiting.timeout(0.01)))
 
 
-async def test_a_stuck_run_is_listed_and_ends_by_force(engine: Engine) -> None:
+async def test_a_stuck_run_is_listed_and_can_be_terminated(engine: Engine) -> None:
     await engine.suspend(holding)
     async with engine.process(twice) as durable:
         await durable.signal(engine.id, "go")
         await until(partial(durable.runs, "stuck"))
         assert "holding is not among the programs" in (await durable.status(engine.id)).reason
-        assert await durable.cancel(engine.id, force=True)
+        assert await durable.terminate(engine.id)
     with pytest.raises(RunCancelled):
         await engine.finish(holding)
     assert SEEN == []
@@ -454,99 +453,6 @@ async def test_leaving_stores_the_step_in_flight_and_starts_no_other(engine: Eng
         await until(lambda: SEEN)
     assert len(SEEN) == 1
     assert await engine.finish(main) == 2
-
-
-def fails_once() -> str:
-    SEEN.append(step_key())
-    if SEEN.count("mended") == 0:
-        raise BusyError
-    return "shipped"
-
-
-@program
-def shipping(refunds: bool) -> Do[Any, Any]:
-    yield from free_call(note_key, 0)
-    address = yield from free_signal("go")
-    try:
-        return address, (yield from free_call(fails_once))
-    except BusyError:
-        if refunds:
-            yield from free_call(slow, "refund", 0)
-        raise
-
-
-@pytest.mark.search
-async def test_a_restart_repeats_only_the_failed_step_with_a_new_key(
-    engine: Engine, caplog: pytest.LogCaptureFixture
-) -> None:
-    await engine.suspend(shipping, False)
-    with pytest.raises(BusyError):
-        await engine.finish(shipping, False, signals="go")
-    assert "in fails_once" in caplog.text  # the frame of the step
-    SEEN.append("mended")
-    async with engine.outsider(shipping) as other:
-        await other.restart(engine.id)
-        assert await other.check() == {}
-        with pytest.raises(ValueError, match="has not failed, it is running"):
-            await other.restart(engine.id)
-        assert await engine.finish(shipping, False) == (None, "shipped")
-        assert await other.result(engine.id) == (None, "shipped")
-        await until(partial(other.runs, "succeeded"))
-        assert [run.id for run in await other.runs()] == [engine.id]
-    assert len(SEEN) == 4
-    assert len(set(SEEN)) == 4
-
-
-async def slow_to_cancel() -> None:
-    try:
-        SEEN.append("waits")
-        await asyncio.sleep(0 if "mended" in SEEN else DAY)
-    finally:
-        SEEN.append("is cancelled")
-        await until(lambda: "mended" in SEEN)
-
-
-async def fails_beside_it() -> None:
-    await until(lambda: "waits" in SEEN)
-    if "mended" not in SEEN:
-        raise BusyError
-
-
-async def test_a_restart_delivers_a_signal_that_came_while_the_run_was_failing(
-    engine: Engine,
-) -> None:
-    both = zip_(free_call(slow_to_cancel), free_call(fails_beside_it))
-    main = as_main(both.then(free_signal("paid")))
-    async with engine.process(main) as durable:
-        await durable.start(main(), id=engine.id)
-        await until(lambda: "is cancelled" in SEEN)
-        await durable.signal(engine.id, "paid", 900)
-        SEEN.append("mended")
-        with pytest.raises(BusyError):
-            await durable.result(engine.id)
-        await durable.restart(engine.id)
-        assert await durable.result(engine.id) == 900
-
-
-async def test_a_restart_passes_a_refund_only_at_a_number_that_its_refusal_lists(
-    engine: Engine, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with engine.process(shipping) as durable:
-        await durable.start(shipping(True), id=engine.id)
-        await durable.signal(engine.id, "go", "home")
-        with pytest.raises(BusyError):
-            await durable.result(engine.id)
-        await durable.start(shipping(True), id=engine.id)
-        assert "has failed before" in caplog.text
-        with pytest.raises(ValueError, match=r"then performed `call slow\('refund'") as refusal:
-            await durable.restart(engine.id)
-        [at] = re.findall(r"`call note_key\(0\)` \(at=(\d)\)", str(refusal.value))
-        SEEN.append("mended")
-        await durable.restart(engine.id, int(at))
-        assert await durable.result(engine.id) == ("home", "shipped")
-    assert len(SEEN) == 5
-    assert len(set(SEEN)) == 5
-    engine.ended.append(engine.id)
 
 
 @program

@@ -13,6 +13,7 @@ from waiting import until
 
 from effactor import (
     Do,
+    fail,
     free_call,
     free_run,
     free_signal,
@@ -27,7 +28,6 @@ from effactor.programs import Again, free_cron
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.run_steps import (
-    CancelRun,
     StartRun,
     TakePermit,
     permit_signal,
@@ -215,9 +215,9 @@ async def test_a_repeated_take_keeps_its_ticket_although_its_size_is_refused_by_
 
 
 @program
-def failing() -> Do[None]:
+def failing() -> Do[None, BusyError]:
     yield from free_signal("go")
-    raise BusyError
+    yield from fail(BusyError())
 
 
 async def start_child_that_fails(durable: Durable, ownership: Ownership) -> None:
@@ -234,20 +234,6 @@ async def test_prune_keeps_a_child_whose_start_its_parent_may_repeat(engine: Eng
     async with engine.process(waiting, failing) as durable:
         await start_child_that_fails(durable, await ownership_of_waiting_run(durable))
         assert await durable.prune(0) == 0
-
-
-@pytest.mark.search
-@simulated
-async def test_a_late_cancellation_by_its_parent_spares_a_child_that_was_restarted() -> None:
-    async with process(waiting, failing) as durable:
-        ownership = await ownership_of_waiting_run(durable)
-        await start_child_that_fails(durable, ownership)
-    async with process(waiting) as durable:  # which cannot continue the child
-        await durable.restart("child")
-        await asyncio.sleep(1)
-        [row] = await rows_of(durable, "SELECT id, owner, epoch FROM effactor_runs WHERE id = 'r'")
-        await perform(durable, CancelRun("child"), "cancel", Ownership(*row))
-        assert await engine_of(durable).inbox("child") == []
 
 
 @pytest.mark.search

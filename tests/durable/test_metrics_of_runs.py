@@ -247,6 +247,25 @@ async def test_the_waits_of_another_engine_in_the_same_store_do_not_count(engine
         assert await database.read(partial(permits.waits, 15.0)) == (0, 0.0)
 
 
+def raises() -> None:
+    raise KeyError
+
+
+@on_real_engines
+async def test_an_exception_is_counted_once_and_so_is_the_permit_that_it_holds(
+    engine: Engine,
+) -> None:
+    meters = Meters()
+    main = as_main(Limit("mail", 4).with_permit(free_call(raises)))
+    async with measured(engine, meters.provider, main) as durable:
+        await durable.start(main(), id=engine.id)
+        await meters.until("limit.stuck", {"s": 1})
+        await durable.signal(engine.id, "go")
+        await durable.cancel(engine.id)
+        await meters.until("limit.stuck", {"s": 0})
+        assert sum(meters.values("runs.stuck").values()) == 1
+
+
 @on_real_engines
 async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None:
     meters = Meters()
@@ -258,7 +277,7 @@ async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None
     async with measured(engine, meters.provider, changed) as durable:
         await durable.signal(engine.id, "go")
         await meters.until("durable.runs", nothing | {"s stuck": 1})
-        await durable.cancel(engine.id, force=True)
+        await durable.terminate(engine.id)
         await meters.until("durable.runs", nothing | {"s cancelled": 1})
 
 

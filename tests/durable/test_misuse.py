@@ -147,7 +147,7 @@ async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
 
 
 @pytest.mark.search
-async def test_force_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
+async def test_terminate_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
     body = free_call(str).then(free_call(int)).then(free_signal("s"))
     main = as_main(body)
@@ -160,4 +160,4 @@ async def test_force_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
     async with process(main, path=path) as durable:
         with pytest.raises(RunStuck):
             await durable.run(main(), id="r")
-        assert await durable.cancel("r", force=True)
+        assert await durable.terminate("r")

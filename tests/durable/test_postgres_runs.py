@@ -166,9 +166,9 @@ async def test_what_a_process_sends_does_not_wait_until_others_reach_the_time_of
         await ahead.signal("r", "go")
         assert is_due()
         async with process(main, path=url) as durable:
-            with pytest.raises(ValueError, match="broken"):
+            with pytest.raises(RunStuck, match="broken"):
                 await durable.result("r")
-        await ahead.restart("r")
+        await ahead.resume("r")
         assert is_due()
 
 

@@ -150,7 +150,7 @@ async def test_a_foreign_workflow_is_stuck(shop: Engine, name: str, arguments: l
         await client.start_workflow(name, args=arguments, id=shop.id, task_queue=queue)
         with pytest.raises(RunStuck):
             await ticking(durable.result(shop.id))
-        assert await durable.cancel(shop.id, force=True)
+        assert await durable.terminate(shop.id)
 
 
 class Scrambling(PayloadCodec, WithSerializationContext):
@@ -207,7 +207,7 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
         await durable.start(old(HIDDEN), id=shop.id)
         await shop.waits(durable, "signal 'go'")
         await durable.signal(shop.id, "go", HIDDEN)
-        with pytest.raises(ValueError, match=HIDDEN):
+        with pytest.raises(RunStuck, match=HIDDEN):
             await durable.result(shop.id)
         assert HIDDEN in (await durable.status(shop.id)).reason
     stored = await all_that_temporal_has(client, shop.id)
@@ -217,11 +217,11 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
         yield from free_call(decline, text)
 
     async with shop.process(secretive) as durable:
-        await durable.restart(shop.id)
+        await durable.resume(shop.id)
         with pytest.raises(RunStuck, match=HIDDEN):
             await ticking(durable.result(shop.id))
         stored += await all_that_temporal_has(client, shop.id)
-        await durable.cancel(shop.id, force=True)
+        await durable.terminate(shop.id)
     stored += await all_that_temporal_has(client, shop.id)
     assert b"secretive" in stored
     assert HIDDEN.encode() not in stored

@@ -12,7 +12,7 @@ from lives import BusyError, Engine, ticking
 from waiting import until
 
 from effactor import Do, free_call, free_signal, program
-from effactor.errors import RunCancelled
+from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again, free_progress
 
 BROKEN: list[bool] = []
@@ -58,7 +58,7 @@ def two_outcomes(first: object = None) -> Do[Any]:
 
 @pytest.mark.search
 @on_every_engine
-async def test_a_signal_counts_once_for_its_key_also_after_again_restart_and_the_end(
+async def test_a_signal_counts_once_for_its_key_also_after_again_resume_and_the_end(
     engine: Engine,
 ) -> None:
     BROKEN[:] = [True]
@@ -73,10 +73,10 @@ async def test_a_signal_counts_once_for_its_key_also_after_again_restart_and_the
         await engine.waits(durable, "signal 'book'")
         await send_the_first()
         await durable.signal(engine.id, "book")
-        with pytest.raises(BusyError):
+        with pytest.raises(RunStuck):
             await ticking(durable.result(engine.id))
         BROKEN.clear()
-        await durable.restart(engine.id)
+        await durable.resume(engine.id)
         await send_the_first()
         await durable.signal(engine.id, "outcome", "paid", key="b")
         assert await ticking(durable.result(engine.id)) == ["declined", "paid"]

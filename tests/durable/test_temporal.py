@@ -445,14 +445,16 @@ def long_text_or_failure(number: int) -> str:
     return Random(number).randbytes(490_000).hex()
 
 
-async def test_a_restart_copies_a_journal_that_is_larger_than_a_payload(engine: Engine) -> None:
+async def test_a_run_is_resumed_with_a_journal_that_is_larger_than_a_payload(
+    engine: Engine,
+) -> None:
     CALLS.clear()
     steps = [free_call(long_text_or_failure, number).map(len) for number in range(4)]
     main = as_main(gather(steps, concurrency=1))
     async with engine.process(main) as durable:
-        with pytest.raises(BusyError):
+        with pytest.raises(RunStuck):
             await durable.run(main(), id=engine.id)
-        await durable.restart(engine.id)
+        await durable.resume(engine.id)
         assert await ticking(durable.result(engine.id)) == [980_000] * 4
     assert CALLS == ["0", "1", "2", "3", "3"]
 
@@ -462,9 +464,6 @@ async def test_an_id_of_another_queue_is_refused(engine: Engine) -> None:
     engine.where += "-other"
     with pytest.raises(ValueError, match="belongs to a run of the task queue"):
         await engine.finish(wide, 0, 0)
-    async with engine.outsider() as other:
-        with pytest.raises(LookupError, match="restart it by a Durable of that queue"):
-            await other.restart(engine.id)
 
 
 async def test_a_wrong_address_or_namespace_is_said_at_once(engine: Engine) -> None:

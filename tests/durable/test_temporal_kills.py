@@ -1,10 +1,11 @@
-"""Real workers are killed under children, limits and reminders."""
+"""Real workers are killed under children, limits, reminders, bugs and repairs."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
 from asyncio.subprocess import PIPE, Process
+from contextlib import suppress
 from itertools import accumulate
 from typing import TYPE_CHECKING
 from uuid import uuid4
@@ -52,11 +53,19 @@ async def test_killed_workers_cause_no_wrong_result(
                 worker.kill()
                 return
 
+    async def keep_repairing(durable: Durable) -> None:
+        while True:
+            await asyncio.sleep(0.5)
+            for status in await durable.runs("stuck", program="child"):
+                with suppress(ValueError):  # it has been resumed already
+                    await durable.resume(status.id)
+
     try:
         for _ in range(2):
             await start_worker()
-        async with ActorSystem() as system:
+        async with ActorSystem() as system, asyncio.TaskGroup() as staff:
             durable = Durable(system, url, [rounds])
+            operator = staff.create_task(keep_repairing(durable))
             with short_timeouts():
                 for run_id in ids:
                     await durable.start(rounds(run_id, kills), id=run_id)
@@ -71,6 +80,7 @@ async def test_killed_workers_cause_no_wrong_result(
                 return len(await durable.runs("succeeded", program=remind)) >= len(names)
 
             await until(have_all_ended)
+            operator.cancel()
     finally:
         for worker in workers:
             if worker.returncode is None:

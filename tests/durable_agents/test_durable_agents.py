@@ -53,7 +53,6 @@ from waiting import until
 
 from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal, pool, virtual
 from effactor.agents import AgentSystem, PydanticAgent, StreamEvent, Task
-from effactor.errors import ModelFailed
 from effactor.flow import agent
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import checkpoint, step_key
@@ -424,13 +423,13 @@ def cutting_off(model: FunctionModel, number: int) -> FunctionModel:
     return FunctionModel(respond)
 
 
-async def test_a_restart_asks_again_for_a_last_response_that_was_cut_off() -> None:
+async def test_a_resume_asks_again_for_a_last_response_that_was_cut_off() -> None:
     deploy(Agent(cutting_off(TWO, 2), tools=[pay]))
-    with pytest.raises(ModelFailed, match="limit of tokens"):
+    with pytest.raises(RunStuck, match="limit of tokens"):
         await finish()
     deploy(Agent(TWO, tools=[pay]))
     async with process(main) as durable:
-        await durable.restart("r")
+        await durable.resume("r")
         await durable.result("r")
     assert PROVIDER.calls == ["model 0", "pay 1", "model 1", "pay 2", "model 2", "model 2"]
 

@@ -1,9 +1,9 @@
-"""Signal, cancel and restart from the page of runs, on both databases."""
+"""Signals and the four verbs, from the page of runs, on both databases."""
 
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 from ui_clients import (
@@ -11,8 +11,6 @@ from ui_clients import (
     Ledger,
     approval,
     bill,
-    echo,
-    failing,
     hidden_fields,
     links,
     mounted,
@@ -20,19 +18,15 @@ from ui_clients import (
     until_it_waits,
 )
 
-from effactor import ActorSystem, Do, free_call, free_run, program
+from effactor import ActorSystem
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.interpreters import Durable
-from effactor.programs import checkpoint
-from effactor_interpreters.durable.pages import app
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-    from pathlib import Path
+    from collections.abc import AsyncIterator
 
     import httpx
 
-    from effactor import Program
 
 pytestmark = pytest.mark.process
 
@@ -47,9 +41,9 @@ async def post(web: httpx.AsyncClient, path: str, form: dict[str, str]) -> httpx
     return await web.post(path, data=form, headers=OWN_ORIGIN)
 
 
-async def fail(durable: Durable, ledger: Ledger, order: str, *, refunds: bool = False) -> None:
-    with pytest.raises(ConnectionError):
-        await durable.run(bill(ledger, order, refunds), id=order)
+async def get_stuck(durable: Durable, ledger: Ledger, order: str) -> None:
+    with pytest.raises(RunStuck):
+        await durable.run(bill(ledger, order), id=order)
 
 
 async def signal_form(durable: Durable, web: httpx.AsyncClient) -> dict[str, str]:
@@ -87,7 +81,7 @@ async def test_a_form_is_refused_if_the_run_has_changed(
     await durable.signal("a", "approved", "first")
     answer = await post(web, "signal?id=a", form)
     assert answer.status_code == 409
-    assert "the run has changed since this page was opened" in text_of(answer)
+    assert "the run has changed since it was shown" in text_of(answer)
     await durable.signal("a", "approved", "second")
     assert await durable.result("a") == ["first", "second"]
 
@@ -116,55 +110,60 @@ async def test_a_run_is_cancelled_once_although_it_has_continued_since_the_confi
         await durable.result("a")
 
 
-async def test_a_stuck_run_is_ended_by_force(where: str) -> None:
+async def test_a_run_that_the_code_does_not_fit_is_terminated(where: str) -> None:
     async with ActorSystem() as system:
         await Durable(system, where, [approval]).start(approval(), id="a")
         async with Durable(system, where, []) as durable, mounted(durable) as web:
             with pytest.raises(RunStuck):
                 await durable.result("a")
-            page = await web.get("cancel?id=a")
+            page = await web.get("terminate?id=a")
             assert "without its finalizers" in text_of(page)
-            await post(web, "cancel?id=a", hidden_fields(page) | {"force": "yes"})
+            await post(web, "terminate?id=a", hidden_fields(page))
             assert (await durable.status("a")).state == "cancelled"
 
 
-async def test_a_restart_does_what_its_confirmation_says(
+async def test_a_stuck_run_shows_its_exception_and_a_double_click_resumes_it_once(
     durable: Durable, ledger: Ledger, web: httpx.AsyncClient
 ) -> None:
-    await fail(durable, ledger, "a")
-    page = await web.get("restart?id=a")
-    assert "performs call Ledger.book('a') again, with a new idempotency key" in text_of(page)
+    await get_stuck(durable, ledger, "a")
+    shown = text_of(await web.get("run?id=a"))
+    assert f"Step call Ledger.book('a') Key {ledger.keys[0]} Traceback" in shown
+    assert "Resume… Fail… Cancel… Terminate…" in shown
+    page = await web.get("resume?id=a")
+    assert "again, with the same idempotency key" in text_of(page)
     ledger.is_up = True
-    await post(web, "restart?id=a", hidden_fields(page))
+    form = hidden_fields(page)
+    answers = await asyncio.gather(post(web, "resume?id=a", form), post(web, "resume?id=a", form))
+    assert [answer.status_code for answer in answers] == [303, 303]
     assert await durable.result("a") == "booked"
     assert ledger.calls == ["charge a", "book a", "book a"]
-    assert len(set(ledger.keys)) == 2
-    assert "restart after ConnectionError" in text_of(await web.get("run?id=a"))
+    assert len(set(ledger.keys)) == 1
 
 
-async def test_a_repeated_form_does_not_restart_a_run_that_has_failed_again(
+async def test_a_repeated_form_does_not_resume_a_run_that_is_stuck_again(
     durable: Durable, ledger: Ledger, web: httpx.AsyncClient
 ) -> None:
-    await fail(durable, ledger, "a")
-    form = hidden_fields(await web.get("restart?id=a"))
-    await post(web, "restart?id=a", form)
-    await fail(durable, ledger, "a")
+    await get_stuck(durable, ledger, "a")
+    form = hidden_fields(await web.get("resume?id=a"))
+    await post(web, "resume?id=a", form)
+    await get_stuck(durable, ledger, "a")
     async with mounted(durable) as other:
-        assert (await post(other, "restart?id=a", form)).status_code == 409
+        assert (await post(other, "resume?id=a", form)).status_code == 409
 
 
-async def test_a_form_does_not_restart_a_new_run_with_the_id_of_a_pruned_one(
+async def test_a_form_does_not_fail_a_new_run_with_the_id_of_a_pruned_one(
     durable: Durable, ledger: Ledger, web: httpx.AsyncClient
 ) -> None:
-    await fail(durable, ledger, "a")
-    form = hidden_fields(await web.get("restart?id=a"))
+    await get_stuck(durable, ledger, "a")
+    form = hidden_fields(await web.get("fail?id=a"))
+    await durable.terminate("a")
     assert await durable.prune(0) == 1
-    assert (await post(web, "restart?id=a", form)).status_code == 404
-    await fail(durable, ledger, "a")
-    assert (await post(web, "restart?id=a", form)).status_code == 409
+    assert (await post(web, "fail?id=a", form)).status_code == 404
+    await get_stuck(durable, ledger, "a")
+    assert (await post(web, "fail?id=a", form)).status_code == 409
 
 
-async def test_a_stuck_run_keeps_its_finalizers_unless_the_form_says_force(where: str) -> None:
+async def test_a_stuck_run_keeps_its_finalizers_if_it_is_only_cancelled(where: str) -> None:
     async with ActorSystem() as system:
         await Durable(system, where, [approval]).start(approval(), id="a")
         async with Durable(system, where, []) as durable, mounted(durable) as web:
@@ -196,126 +195,55 @@ async def test_a_huge_form_is_refused(web: httpx.AsyncClient) -> None:
     assert (await post(web, "signal?id=a", {"value": "x" * (5 << 20)})).status_code == 413
 
 
-async def test_after_a_refund_the_operator_must_choose_the_event(
-    durable: Durable, ledger: Ledger, web: httpx.AsyncClient
-) -> None:
-    await fail(durable, ledger, "a", refunds=True)
-    page = await web.get("restart?id=a")
-    assert "has then performed: call Ledger.note('refund a')" in text_of(page)
-    assert (await post(web, "restart?id=a", hidden_fields(page))).status_code == 409
-    ledger.is_up = True
-    await post(web, "restart?id=a", hidden_fields(page) | {"at": "1"})
-    await durable.result("a")
-    assert ledger.calls == ["charge a", "book a", "refund a", "charge a", "book a"]
-
-
-async def test_all_runs_of_a_cause_are_restarted_but_only_those_that_were_confirmed(
-    durable: Durable, ledger: Ledger, web: httpx.AsyncClient
-) -> None:
-    for order in ("a", "b", "refunded"):
-        await fail(durable, ledger, order, refunds=order == "refunded")
-    path, confirmation = await confirmation_for_all(web)
-    assert "Restart 2 runs of bill?" in text_of(confirmation)
-    assert "refunded has then performed call Ledger.note('refund refunded')" in text_of(
-        confirmation
-    )
-    await fail(durable, ledger, "later")
-    ledger.is_up = True
-    form = hidden_fields(confirmation)
-    for answer in await asyncio.gather(post(web, path, form), post(web, path, form)):
-        assert "Restarted 2 runs All runs" in text_of(answer)
-    assert [await durable.result(order) for order in "ab"] == ["booked", "booked"]
-    assert [run.id for run in await durable.runs("failed")] == ["refunded", "later"]
-
-
-async def confirmation_for_all(web: httpx.AsyncClient) -> tuple[str, httpx.Response]:
+async def confirmation_for_all(web: httpx.AsyncClient, verb: str) -> tuple[str, httpx.Response]:
     [cause] = links(await web.get("./"), "cause?")
-    [path] = links(await web.get(cause), "restart-all?")
+    [path] = links(await web.get(cause), f"{verb}-all?")
     return path, await web.get(path)
 
 
-async def test_an_older_run_with_a_refund_is_named_after_the_restart_of_all(
-    durable: Durable, ledger: Ledger, web: httpx.AsyncClient, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("verb", "state"),
+    [
+        ("resume", "succeeded"),
+        ("fail", "failed"),
+        ("cancel", "cancelled"),
+        ("terminate", "cancelled"),
+    ],
+)
+async def test_a_verb_is_applied_once_to_all_runs_of_a_cause_that_were_confirmed(
+    durable: Durable, ledger: Ledger, web: httpx.AsyncClient, verb: str, state: str
 ) -> None:
-    monkeypatch.setattr(app, "_PREVIEWED_OF_CAUSE", 1)
-    await fail(durable, ledger, "refunded", refunds=True)
-    await fail(durable, ledger, "a")
-    path, confirmation = await confirmation_for_all(web)
-    assert "Only the newest 1 runs were searched" in text_of(confirmation)
-    answer = text_of(await post(web, path, hidden_fields(confirmation)))
-    assert "Restarted 1 run Not restarted: 1 run refunded" in answer
-    assert "Ledger.note('refund refunded')" in answer
-
-
-async def test_a_restart_of_all_that_loses_the_database_says_so_and_can_be_sent_again(
-    durable: Durable, ledger: Ledger, web: httpx.AsyncClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for order in "ab":
-        await fail(durable, ledger, order)
-    path, confirmation = await confirmation_for_all(web)
+    for order in ("o1", "o2"):
+        await get_stuck(durable, ledger, order)
+    path, confirmation = await confirmation_for_all(web, verb)
+    assert f"{verb.capitalize()} 2 runs of bill?" in text_of(confirmation)
+    await get_stuck(durable, ledger, "later")
     ledger.is_up = True
-    restart = Durable.restart
+    form = hidden_fields(confirmation)
+    for answer in await asyncio.gather(post(web, path, form), post(web, path, form)):
+        assert "done for 2 runs All runs" in text_of(answer)
+    await asyncio.gather(durable.result("o1"), durable.result("o2"), return_exceptions=True)
+    assert [run.state for run in await durable.runs()] == [state, state, "stuck"]
 
-    async def restart_only_b(self: Durable, run: str, at: int | None) -> None:
-        if run != "b":
+
+async def test_a_resume_of_all_that_loses_the_database_says_so_and_can_be_sent_again(
+    durable: Durable, ledger: Ledger, web: httpx.AsyncClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for order in ("o1", "o2"):
+        await get_stuck(durable, ledger, order)
+    path, confirmation = await confirmation_for_all(web, "resume")
+    ledger.is_up = True
+    resume = Durable.resume
+
+    async def resume_only_the_newer(self: Durable, run: str) -> None:
+        if run != "o2":
             raise StoreFailed("shop.db", "it is away")
-        await restart(self, run, at)
+        await resume(self, run)
 
     with monkeypatch.context() as patch:
-        patch.setattr(Durable, "restart", restart_only_b)
+        patch.setattr(Durable, "resume", resume_only_the_newer)
         answer = await post(web, path, hidden_fields(confirmation))
     assert answer.status_code == 503
-    assert "at least 1 of 2 runs were restarted" in text_of(answer)
-    assert "Restarted 1 run" in text_of(await post(web, path, hidden_fields(confirmation)))
-    assert [await durable.result(order) for order in "ab"] == ["booked", "booked"]
-
-
-async def never() -> None:
-    await asyncio.Event().wait()
-
-
-async def half_done() -> None:
-    await checkpoint("first", echo, 1)
-    raise ConnectionError
-
-
-@program
-def times_out() -> Do[None, Any]:
-    yield from free_call(never).timeout(0.01)
-
-
-@program
-def has_checkpoints() -> Do[None]:
-    yield from free_call(half_done)
-
-
-@program
-def has_a_child() -> Do[None]:
-    yield from free_run(failing("no"), id="child")
-
-
-@program
-def has_a_bug() -> Do[None]:
-    yield from free_call(echo, 1)
-    raise KeyError
-
-
-@pytest.mark.parametrize(
-    ("function", "row", "confirmation"),
-    [
-        (times_out, "cancelled before its end", "performed again, with the same idempotency key"),
-        (has_checkpoints, "Checkpoints first 1", "again, with the same idempotency key"),
-        (has_a_child, "child child ✗ ValueError('no')", "The child child begins anew"),
-        (has_a_bug, "Error KeyError()", "has failed in its own code, and runs that code again"),
-    ],
-    ids=["timeout", "checkpoints", "child", "bug"],
-)
-async def test_a_confirmation_says_what_the_restart_of_each_kind_of_failure_does(
-    tmp_path: Path, function: Callable[[], Program[Any, Any]], row: str, confirmation: str
-) -> None:
-    file = tmp_path / "shop.db"
-    async with ActorSystem() as system, Durable(system, file, [function, failing]) as durable:
-        await asyncio.gather(durable.run(function(), id="a"), return_exceptions=True)
-        async with mounted(durable) as web:
-            assert row in text_of(await web.get("run?id=a"))
-            assert confirmation in text_of(await web.get("restart?id=a"))
+    assert "at least 1 of 2 runs" in text_of(answer)
+    assert "done for 1 run" in text_of(await post(web, path, hidden_fields(confirmation)))
+    assert [await durable.result(order) for order in ("o1", "o2")] == ["booked", "booked"]

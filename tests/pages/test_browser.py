@@ -33,7 +33,7 @@ ROOT = Path(__file__).parents[2]
 LOOK = (ROOT / "tests/docs/look.js").read_text("utf-8")
 HOSTILE_RUN = urlencode({"id": HOSTILE + "x" * 100})
 FURTHER_VIEWS = (
-    *("stuck", "run?id=export/09", "restart?id=t-101", "restart-all"),
+    *("stuck", "run?id=export/09", "terminate?id=t-105", "resume-all"),
     *("actors?id=B7", "limits", "replicas"),
 )
 # A field scrolls. A row of a timeline is one line, and opens to its whole values.
@@ -111,10 +111,10 @@ def test_the_picture_of_the_guide(page: Page, site: Site, tmp_path: Path) -> Non
     ids=lambda view: view[:20],
 )
 def test_a_view_can_be_read(page: Page, site: Site, view: str) -> None:
-    if view == "restart-all":
+    if view == "resume-all":
         visit(page, site, "./")
         page.get_by_text("HTTPStatusError").first.click()
-        page.get_by_text("Restart all").click()
+        page.get_by_text("Resume all").click()
     else:
         visit(page, site, site.stuck_run if view == "stuck" else view)
     page.evaluate("document.querySelector('.step')?.setAttribute('open', '')")

@@ -25,7 +25,7 @@ VIEWS = (
     "./?id=t-10&state=succeeded&program=buy",
     "run?id=t-105",
     "cancel?id=t-105",
-    "restart?id=t-101",
+    "terminate?id=t-105",
     "actors?id=B",
     "limits",
     "replicas",

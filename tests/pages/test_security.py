@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.process
 
 SECRET = "4242424242424242"  # noqa: S105
-ACTIONS = ("signal", "cancel", "restart", "restart-all")
+ACTIONS = ("signal", "resume", "fail", "cancel", "terminate", "resume-all", "terminate-all")
 PATHS = ("./", "cause", "run", "actors", "limits", "replicas", *ACTIONS)
 
 
@@ -94,10 +94,10 @@ async def pages_about(where: str, value: object, run: str = "a", **options: Any)
         async with mounted(durable, **options) as web:
             pages = [await web.get(path, params={"id": run}) for path in ("./", "run", "signal")]
             failed = {"id": f"{run} fails"}
-            pages += [await web.get(path, params=failed) for path in ("run", "restart")]
+            pages += [await web.get(path, params=failed) for path in ("run", "resume")]
             pages += [await web.get("./"), await web.get("actors?id=k")]
             [cause] = links(pages[-2], "cause?")
-            pages += [await web.get(cause), await web.get(cause.replace("cause", "restart-all"))]
+            pages += [await web.get(cause), await web.get(cause.replace("cause", "resume-all"))]
             assert {page.status_code for page in pages} == {200}
             pages.append(await web.get("run", params={"id": f"{run} is unknown"}))
     return [page.text for page in pages]

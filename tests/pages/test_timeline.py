@@ -12,6 +12,7 @@ from IPython.core.formatters import DisplayFormatter
 from ui_clients import Ledger, bill, text_of
 
 from effactor import ActorSystem, Do, Program, free_call, free_signal, free_sleep, gather, program
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, RunHistory, simulate
 from effactor.programs import free_cron
 from effactor_interpreters.durable.events import JournalEntry, Reaction
@@ -94,7 +95,7 @@ def history_of(call: Program[Any, Any]) -> RunHistory:
     return run.value
 
 
-def test_a_repeated_step_lasts_from_the_restart() -> None:
+def test_a_repeated_step_lasts_from_the_resume() -> None:
     ledger = Ledger()
 
     async def scenario() -> RunHistory:
@@ -102,15 +103,17 @@ def test_a_repeated_step_lasts_from_the_restart() -> None:
             ActorSystem() as system,
             Durable(system, "shop.db", [bill], shared={"ledger": ledger}) as durable,
         ):
-            with pytest.raises(ConnectionError):
+            with pytest.raises(RunStuck):
                 await durable.run(bill(ledger, "a", refunds=False), id="a")
             await asyncio.sleep(3 * DAY)
             ledger.is_up = True
-            await durable.restart("a")
+            await durable.resume("a")
             await durable.result("a")
             return await durable.history("a")
 
-    assert " 0 ms  call ledger.book" in str(simulate(scenario, jitter=0).value)
+    history = str(simulate(scenario, jitter=0).value)
+    assert "has raised, and was resumed" in history
+    assert " 0 ms  call ledger.book -> 'booked'" in history
 
 
 def test_each_step_and_wait_lasts_from_its_own_beginning() -> None:

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.process
 
-VIEWS = ("./", "run?id=t-101", "restart?id=t-101", "actors", "limits", "replicas")
+VIEWS = ("./", "run?id=t-101", "terminate?id=t-105", "actors", "limits", "replicas")
 
 
 @pytest.fixture
@@ -131,7 +131,7 @@ async def test_of_many_attempts_the_first_and_the_last_are_in_sight(web: httpx.A
         ("run?id=export/11", "Permits waits for one of exports"),
         ("run?id=t-101", "A declared failure in Sell, event 3"),
         ("run?id=nightly", "Children 5 running"),
-        ("restart?id=t-101", "and has then performed: call Payments.refund('t-101')"),
+        ("resume?id=t-101", "The run has ended"),
         ("actors?name=seat&id=A1", "seat/A1 Claim(order='t-102', until=None)"),
         ("limits", "exports 2 of 2 held export/09 running export/10 running 1 waiting; export/11"),
         ("limits", "nightly running 0 3 * * * Europe/Berlin next 20"),
@@ -238,7 +238,7 @@ async def test_a_long_value_is_read_when_its_row_is_asked_for(durable: Durable) 
 
 
 async def test_an_unknown_id_gets_one_clear_message(web: httpx.AsyncClient) -> None:
-    for path in ("run", "signal", "cancel", "restart"):
+    for path in ("run", "signal", "resume", "fail", "cancel", "terminate"):
         page = await web.get(f"{path}?id=order-0")
         assert page.status_code == 404
         assert "has no run with the id 'order-0'; it was never started, or was" in text_of(page)

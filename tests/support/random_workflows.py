@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import count
 from typing import TYPE_CHECKING, Any
@@ -23,7 +24,7 @@ from effactor import (
     program,
     race,
 )
-from effactor.programs import step_key
+from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs, spaced
 
 if TYPE_CHECKING:
@@ -70,9 +71,13 @@ class Outside:
         await asyncio.sleep(seconds)
         return result
 
+    def act_and_raise(self, label: str, given: str) -> None:
+        self.note(label, given)
+        raise ConnectionError(label)
+
     def fail_once(self, label: str) -> str:
         self.calls += 1
-        key = step_key()
+        key = f"{step_key()}/{step_attempt()}"
         if key not in self._fails:
             self._fails[key] = not self._attempts[label]
             self._attempts[label] += 1
@@ -83,6 +88,10 @@ class Outside:
     def program(self, node: Node) -> Program[str, Any]:
         """Return the whole program, which never fails."""
         return self._caught(node, "")
+
+    def unguarded(self, node: Node) -> Program[str, Any]:
+        """Return the whole program, which may raise."""
+        return _run(self, node, "")
 
     def _caught(self, node: Node, given: str) -> Program[str, Any]:
         def text(outcome: Exit[str, Any]) -> str:
@@ -111,6 +120,28 @@ class Outside:
                 yield from free_log("debug", node.label)
             case "raise":
                 raise KeyError(node.label)
+            case "raising step":
+                yield from free_call(self.act_and_raise, node.label, given)
+            case "exhausted retry":
+                attempt = free_call(self.act_and_raise, node.label, given).refine(ConnectionError)
+                yield from attempt.retry(0).or_defect()
+            case "strict gather":
+                return ",".join((yield from gather([_run(self, part, given) for part in parts])))
+            case "strict fork":
+                strict = yield from _run(self, parts[0], given).fork()
+                yield from _run(self, parts[1], given)
+                return (yield from strict.join())
+            case "strict ensure":
+                return (yield from _run(self, parts[0], given).ensure(_run(self, parts[1], "")))
+            case "finally":
+                try:
+                    return (yield from _run(self, parts[0], given))
+                finally:
+                    yield from _run(self, parts[1], "")
+            case "suppress":
+                with suppress(KeyError):
+                    given = yield from _run(self, parts[0], given)
+                return (yield from _run(self, parts[1], given))
             case "sequence":
                 for part in parts:
                     given = yield from _run(self, part, given)
@@ -178,18 +209,28 @@ def steady_workflows() -> st.SearchStrategy[Node]:
 
 def racing_workflows() -> st.SearchStrategy[Node]:
     """Workflows with races and timeouts that fire. No two branches act at the same moment."""
+    return _without_ties(_trees(_LEAVES, ["fork", "saga", "ensure", "race"], _SECONDS))
 
+
+def raising_workflows() -> st.SearchStrategy[Node]:
+    """Racing workflows in which many exceptions pass finalizers, groups and forks."""
+    leaves = ["def step", "def step", "sleep", "retry", "raise", "raising step", "exhausted retry"]
+    strict = ["strict gather", "strict fork", "strict ensure"]
+    pairs = [*strict, "saga", "ensure", "race", "finally", "suppress"]
+    return _without_ties(_trees(leaves, pairs, _SECONDS))
+
+
+def _without_ties(trees: st.SearchStrategy[Node]) -> st.SearchStrategy[Node]:
     def untied(node: Node, numbers: Iterator[int]) -> Node:
         def jitter() -> float:
             return (math.sqrt(next(numbers)) * 0.731) % 1
 
         parts = tuple(untied(part, numbers) for part in node.parts)
-        if node.kind in {"gather", "fork", "race"}:
+        if node.kind in {"gather", "fork", "race", "strict gather", "strict fork"}:
             pauses = [Node("sleep", seconds=0.1 + jitter()) for _ in parts]
             parts = tuple(Node("sequence", parts=pair) for pair in zip(pauses, parts, strict=True))
         return replace(node, seconds=node.seconds + jitter(), parts=parts)
 
-    trees = _trees(_LEAVES, ["fork", "saga", "ensure", "race"], _SECONDS)
     # The jitters are square roots of different primes, so no two sums of them are equal.
     primes = [n for n in range(2, 2000) if all(n % divisor for divisor in range(2, min(n, 45)))]
     return trees.map(lambda tree: untied(tree, iter(primes)))

@@ -9,7 +9,8 @@ import signal
 import subprocess
 import sys
 from collections import Counter
-from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
@@ -18,7 +19,7 @@ from faulty_network import FaultyNetwork
 from replica_launcher import Settings
 from replica_programs import NEW_RELEASE, PACKERS, PARCELS, Note, Receipt, Tally, add, order
 
-from effactor.errors import StoreFailed
+from effactor.errors import RunStuck, StoreFailed
 from effactor.interpreters import ActorSystem, Durable
 
 if TYPE_CHECKING:
@@ -206,11 +207,25 @@ class Customers:
     @asynccontextmanager
     async def ordering(self) -> AsyncGenerator[None]:
         """Place orders inside of the block, and wait for their results after it."""
-        async with asyncio.TaskGroup() as customers:
-            for _ in range(self.COUNT):
-                customers.create_task(self._keep_ordering())
-            yield
-            self._is_closing = True
+        async with asyncio.TaskGroup() as staff:
+            operator = staff.create_task(self._keep_repairing())
+            async with asyncio.TaskGroup() as customers:
+                for _ in range(self.COUNT):
+                    customers.create_task(self._keep_ordering())
+                yield
+                self._is_closing = True
+            operator.cancel()
+
+    async def _keep_repairing(self) -> None:
+        """Resume each run that a bug has stopped, with a double click."""
+        client = self._cluster.client
+        while True:
+            await asyncio.sleep(0.1)
+            for status in await retrying(partial(client.runs, "stuck")):
+                assert "has raised KeyError" in status.reason
+                for _ in range(2):
+                    with suppress(ValueError):
+                        await retrying(partial(client.resume, status.id))
 
     async def _keep_ordering(self) -> None:
         while not self._is_closing:
@@ -225,7 +240,12 @@ class Customers:
         await retrying(lambda: client.start(call, id=run))
         for _ in range(2):
             await retrying(lambda: client.signal(run, "paid", number, key="payment"))
-        receipt = await self._cluster.result(run)
+        receipt = None
+        while receipt is None:
+            try:
+                receipt = await self._cluster.result(run)
+            except RunStuck:
+                await asyncio.sleep(0.1)  # until the operator has come
         assert isinstance(receipt, Receipt)
         self._receipts[number] = receipt
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, Final, NamedTuple
+from zlib import crc32
 
 from typing_extensions import override
 
@@ -31,7 +32,7 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
-from effactor.programs import step_key
+from effactor.programs import step_attempt, step_key
 
 FOLDER_VARIABLE: Final = "EFFACTOR_TEST_FOLDER"
 """Names the folder with the file `notes`, and with a file for each gate that is open."""
@@ -184,6 +185,13 @@ def of_new_release(gate: str) -> Do[int]:
 async def work(name: str) -> None:
     note("begun", name, step_key())
     await asyncio.sleep(0.05)
+    if has_bug(name) and step_attempt() == 1:
+        raise KeyError(name)  # after its effect; an operator resumes the run
+
+
+def has_bug(step: str) -> bool:
+    """Choose some steps: of orders, and of children that hold a permit."""
+    return crc32(step.encode()) % 5 == 0
 
 
 @program

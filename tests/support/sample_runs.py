@@ -239,9 +239,10 @@ _COPIES = """
     )
 """
 _COPY_RUN = f"""{_COPIES}
-    INSERT INTO effactor_runs (id, program, call, state, started, state_changed, reason, difference)
+    INSERT INTO effactor_runs
+        (id, program, call, state, started, state_changed, reason, difference, exception)
     SELECT id || '-' || number, program, call, state, started - number, state_changed,
-        replace(reason, id, id || '-' || number), difference
+        replace(reason, id, id || '-' || number), difference, exception
     FROM copies, effactor_runs WHERE id = $1
 """  # noqa: S608
 _COPY_EVENTS = f"""{_COPIES}

@@ -35,6 +35,7 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.interpreters import Durable
+from effactor.programs import step_attempt
 from effactor_interpreters.durable.system_runs import OpenDurable
 from effactor_interpreters.durable.temporal import workflow
 
@@ -55,6 +56,8 @@ async def announce(round_: int) -> None:
 async def work(round_: int) -> int:
     if round_ % 2 == 0:
         await announce(round_)
+    if step_attempt() == 1:
+        raise KeyError(round_)  # a bug, while the child holds its permit; the test resumes it
     return round_
 
 

@@ -9,6 +9,7 @@ import httpx
 import pytest
 from typing_extensions import override
 
+from billing_repair import story
 from billing_service import create_app, deliver
 from effactor import Succeeded
 from effactor.interpreters import Durable, Verdict, crash_sweep, simulate
@@ -90,6 +91,19 @@ def test_a_late_webhook_does_not_answer_for_the_next_attempt() -> None:
 
     in_the_simulator(scenario)
     assert gateway.payments == {"ada": 1}
+
+
+def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    in_the_simulator(story)
+    stuck, *rest = capsys.readouterr().out.splitlines()
+    assert stuck.startswith("3 invoices are stuck: its step `GatewayWithBug.charge` has raised Key")
+    assert rest == [
+        "unread signals: outcome 1",
+        "after the fix: {'due': 3, 'paid': 3}",
+        "payments: {'ada': 1, 'bob': 1, 'eve': 1}",
+    ]
 
 
 class DirectGateway(Gateway):

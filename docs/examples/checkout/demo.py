@@ -1,10 +1,11 @@
-"""Runs the checkout, finds its race, kills and resumes it, and refuses a bad deployment.
+"""Runs the checkout, finds its race, kills it, refuses a bad deployment, and repairs a bug.
 
 `make demo` runs this script. Its first argument is the folder for the page of the race and for the
 database. A second argument limits the orders.
 """
 
 import asyncio
+import logging
 import os
 import shlex
 import shutil
@@ -21,8 +22,10 @@ from effactor.interpreters import ActorSystem, Durable
 from orders import Order
 from shop import STOCK, checkout_all
 from shop_actors import Look, Total
+from shop_repair import Bank, BankWithBug, pay
 
 HERE = Path(__file__).resolve().parent
+CARDS = {"P-1": "ada", "P-2": "bob", "P-3": "eve"}  # by the id of the payment
 
 
 def say(text: str) -> None:
@@ -101,6 +104,33 @@ async def leave_an_order_unfinished() -> None:
             await asyncio.sleep(0.01)
 
 
+async def pay_all(bank: Bank) -> None:
+    """Be one release of the service, until each payment has ended or is stuck."""
+    async with (
+        ActorSystem("shop") as system,
+        Durable(system, "shop.db", [pay], shared={"bank": bank}) as durable,
+    ):
+        payments = [durable.run(pay(bank, card), id=run) for run, card in CARDS.items()]
+        for outcome in await asyncio.gather(*payments, return_exceptions=True):
+            print(outcome)
+
+
+def repair_a_bug() -> None:
+    logging.getLogger("effactor.durable").disabled = True  # `runs show` prints the traceback
+    charges: dict[str, str] = {}
+    asyncio.run(pay_all(BankWithBug(charges)))
+    print("\nThe webhooks come meanwhile, and wait.")
+    for payment in CARDS:
+        effactor(f"runs signal shop.db {payment} settled")
+    effactor("runs show shop.db P-1")
+    print("\nThe fix is deployed. One command resumes all payments with this cause.")
+    effactor("runs resume shop.db P-1 --all --yes")
+    asyncio.run(pay_all(Bank(charges)))
+    if sorted(charges.values()) != sorted(CARDS.values()):
+        sys.exit(f"the demo failed: the bank has the charges {charges}")
+    print("Each card was charged once.")
+
+
 def main(lines: list[str]) -> None:
     Path("orders.jsonl").write_text("".join(lines), encoding="utf-8")
 
@@ -113,8 +143,11 @@ def main(lines: list[str]) -> None:
     say("3. Run the correct version durably. Kill it in the middle, and start it again.")
     kill_and_resume(lines)
 
+    say("4. Repair a bug: the client of the bank charges, and then misreads the answer.")
+    repair_a_bug()
+
     say(
-        "4. Refuse a bad deployment: an order waits for the bank, and the new code has other steps."
+        "5. Refuse a bad deployment: an order waits for the bank, and the new code has other steps."
     )
     asyncio.run(leave_an_order_unfinished())
     effactor("runs check shop.db bad_release:place", status=1)

@@ -1,0 +1,399 @@
+"""What needs no second engine: corners of the rule, the key under `retry`, and the log."""
+
+from __future__ import annotations
+
+import asyncio
+import traceback
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from effort import scaled
+from hypothesis import given, settings
+from lives import (
+    DAY,
+    Book,
+    Knock,
+    Note,
+    Read,
+    as_main,
+    events_of,
+    life,
+    outsider,
+    process,
+    simulated,
+)
+from random_workflows import Node, Outside, raising_workflows
+
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    Timeout,
+    fail,
+    free_ask,
+    free_call,
+    free_run,
+    free_signal,
+    free_sleep,
+    gather,
+    program,
+    pure,
+    virtual,
+)
+from effactor.errors import Failed, RunCancelled, RunStuck
+from effactor.interpreters import simulate
+from effactor.programs import step_attempt, step_key
+from effactor_interpreters.durable.state_machine import Machine
+
+if TYPE_CHECKING:
+    from effactor.interpreters import Durable
+
+
+class Provider:
+    """Each call of "flaky" raises after its effect, as often as *failures* says."""
+
+    def __init__(self, failures: int = 1_000) -> None:
+        self.failures = failures
+        self.calls: list[str] = []
+        self.keys: list[str] = []
+
+    async def act(self, what: str, seconds: float = 0) -> str:
+        self.calls.append(what)
+        self.keys.append(step_key())
+        if what == "flaky" and self.failures:
+            self.failures -= 1
+            await asyncio.sleep(seconds)
+            raise ConnectionError(what)
+        return what
+
+    def step(self, what: str, seconds: float = 0) -> Program[str]:
+        return free_call(self.act, what, seconds)
+
+    def flaky(self) -> Program[str, ConnectionError]:
+        return self.step("flaky").refine(ConnectionError)
+
+    def keys_of(self, what: str) -> int:
+        return len({key for call, key in zip(self.calls, self.keys, strict=True) if call == what})
+
+
+# ------------------------------------------------------------ like `run_free`
+
+
+async def end_if_the_operator_fails(durable: Durable, call: Program[Any, Any]) -> Any:
+    await durable.start(call, id="r")
+    while True:
+        try:
+            return await durable.result("r")
+        except RunStuck as error:
+            assert error.__cause__ is not None, error  # noqa: PT017
+            await durable.fail("r")
+
+
+@pytest.mark.search
+@settings(max_examples=scaled(60), deadline=None)
+@given(raising_workflows())
+def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) -> None:
+    async def end_of(running: Any) -> str:
+        try:
+            return repr(await running)
+        except (KeyError, ConnectionError, Timeout, ExceptionGroup) as error:
+            return repr(error)
+
+    async def scenario() -> None:
+        live = Outside()
+        async with ActorSystem() as system:
+            expected = await end_of(system.run_free(live.unguarded(workflow)))
+        stored = Outside()
+        main = as_main(stored.unguarded(workflow))
+        async with process(main) as durable:
+            assert await end_of(end_if_the_operator_fails(durable, main())) == expected
+        assert stored.effects == live.effects
+
+    ended = simulate(scenario, jitter=0, max_delay=0)
+    if ended.error is not None:
+        raise ended.error
+
+
+def shape(provider: Provider, name: str) -> Program[Any, Any]:
+    flaky = provider.step("flaky")
+    tidy = provider.step("tidy")
+
+    @program
+    def block() -> Do[Any, Any]:
+        try:
+            yield from flaky.ensure(pure(None))
+        except ConnectionError as error:
+            if name == "translated":
+                raise KeyError("translated") from error
+            if name in {"compensated", "bug after a compensation"}:
+                yield from tidy
+            if name == "compensated":
+                raise KeyError("compensated") from error
+            if name == "bug after a compensation":
+                raise KeyError("bug")  # noqa: B904 - by accident
+            raise
+        finally:
+            if name == "finally with a step":
+                yield from tidy
+
+    others: dict[str, Program[Any, Any]] = {
+        "declared": flaky.refine(ConnectionError).ensure(tidy),
+        "other class": flaky.ensure(tidy).refine(KeyError),
+        "lash": flaky.ensure(tidy).or_else(pure(None)),
+        "or_defect": fail("no").or_defect().ensure(tidy),
+    }
+    return others.get(name, block())
+
+
+@pytest.mark.parametrize(
+    ("name", "error", "calls"),
+    [
+        ("finally with a step", ConnectionError, ["flaky", "tidy"]),
+        ("declared", ConnectionError, ["flaky", "tidy"]),
+        ("compensated", KeyError, ["flaky", "tidy"]),
+        ("bug after a compensation", RunStuck, ["flaky", "tidy"]),
+        ("raised again at once", RunStuck, ["flaky"]),
+        ("translated", RunStuck, ["flaky"]),
+        ("other class", RunStuck, ["flaky"]),
+        ("lash", RunStuck, ["flaky"]),
+        ("or_defect", RunStuck, []),
+    ],
+)
+@simulated
+async def test_only_what_the_program_has_caught_or_declared_ends_its_run(
+    name: str, error: type[Exception], calls: list[str]
+) -> None:
+    provider = Provider()
+    with pytest.raises(error):
+        await life(shape(provider, name))
+    assert provider.calls == calls
+
+
+async def test_or_defect_makes_a_defect_of_a_failure(system: ActorSystem) -> None:
+    with pytest.raises(Failed):
+        await system.run_free(fail("no").or_defect().or_else(pure(1)))
+    assert (
+        await system.run_free(fail(KeyError()).or_defect().refine(KeyError).or_else(pure(1))) == 1
+    )
+    assert await system.run_free(pure(2).or_defect()) == 2
+
+
+def test_the_usual_try_and_refine_cost_no_replay(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Machine, "_ask_copy", None)
+    provider = Provider()
+
+    @program
+    def block() -> Do[str, Any]:
+        with suppress(ConnectionError):
+            yield from provider.step("flaky").timeout(5)
+        yield from provider.step("flaky").ensure(pure(None)).refine(OSError).retry(1).attempt()
+        return "done"
+
+    @simulated
+    async def run() -> None:
+        assert await life(block()) == "done"
+
+    run()
+
+
+@simulated
+async def test_a_copy_knows_all_events_of_a_long_run_also_after_a_replay() -> None:
+    provider = Provider()
+
+    @program
+    def block() -> Do[str]:
+        for _ in range(30):
+            yield from free_call(abs, 1)
+            yield from free_sleep(1)
+        with suppress(ConnectionError):
+            yield from provider.step("flaky").ensure(provider.step("tidy"))
+        return "caught"
+
+    await life(block(), 10)
+    assert await life(block()) == "caught"
+
+
+@simulated
+async def test_a_cancellation_that_has_come_before_the_exception_takes_its_place() -> None:
+    provider = Provider()
+    main = as_main(free_sleep(1).then(fail("bug")).or_defect().ensure(provider.step("tidy")))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+    await asyncio.sleep(5)
+    async with outsider() as other:
+        await other.cancel("r")
+    async with process(main) as durable:
+        with pytest.raises(RunCancelled):
+            await durable.result("r")
+    assert provider.calls == ["tidy"]
+
+
+@simulated
+async def test_a_run_is_replayed_after_each_verb_and_no_settled_event_changes() -> None:
+    provider = Provider()
+    body = provider.step("first").then(provider.step("flaky").ensure(free_sleep(DAY)))
+    with pytest.raises(RunStuck):
+        await life(body)
+    async with outsider() as other:
+        settled = [event for event in await events_of(other) if event.is_settled]
+        await other.resume("r")
+        with pytest.raises(RunStuck):
+            await life(body)
+        await other.cancel("r")
+        await life(body, 60)
+        with pytest.raises(RunCancelled):
+            await life(body)
+        assert (await events_of(other))[: len(settled)] == settled
+    assert provider.calls == ["first", "flaky", "flaky"]
+
+
+@simulated
+async def test_other_timers_count_as_in_a_downtime() -> None:
+    provider = Provider(failures=1)
+    waiting = free_signal("never").timeout(60).or_else(pure("late"))
+    main = as_main(gather([provider.step("flaky"), waiting]))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(DAY)
+        await durable.resume("r")
+        assert await asyncio.wait_for(durable.result("r"), 1) == ["flaky", "late"]
+
+
+@program
+def bad_child() -> Do[None]:
+    yield from free_call(int, "no number")
+
+
+@simulated
+async def test_the_status_of_a_parent_says_which_child_is_stuck() -> None:
+    main = as_main(free_run(bad_child(), id="child"))
+    async with process(main, bad_child) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(60)
+        assert (await durable.status("r")).waits == ("child run 'child', which is stuck",)
+
+
+def raises_deep() -> None:
+    raise KeyError("setting")
+
+
+def test_an_exception_is_logged_once_with_the_frames_of_its_step(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    main = as_main(free_call(raises_deep).ensure(free_call(abs, 1)))
+
+    async def scenario() -> None:
+        url = "postgresql://db/shop"
+        async with process(main, path=url) as durable, process(main, path=url):
+            await durable.start(main(), id="r")
+            await asyncio.sleep(60)
+            await durable.signal("r", "go")
+            await asyncio.sleep(60)
+        async with process(main, path=url):
+            await asyncio.sleep(60)
+
+    assert simulate(scenario).ok
+    [record] = [record for record in caplog.records if record.name == "effactor.durable"]
+    assert record.levelname == "ERROR"
+    assert "(step `call raises_deep()`, key 'r/" in record.getMessage()
+    assert record.exc_info is not None
+    assert "raises_deep" in [frame.name for frame in traceback.extract_tb(record.exc_info[2])]
+
+
+def test_the_start_of_a_failed_id_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+    @simulated
+    async def run() -> None:
+        main = as_main(fail(KeyError()))
+        async with process(main) as durable:
+            with pytest.raises(KeyError):
+                await durable.run(main(), id="r")
+            await durable.start(main(), id="r")
+
+    run()
+    assert "start: the run 'r' has failed before" in caplog.text
+
+
+@simulated
+async def test_result_waits_for_another_process_and_needs_no_program() -> None:
+    main = as_main(free_sleep(5).then(pure(7)))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        async with outsider() as other:
+            assert await other.result("r") == 7
+
+
+# ------------------------------------------------------------ one key for a call
+
+
+def retried(provider: Provider, name: str) -> Program[Any, Any]:
+    flaky = provider.flaky()
+
+    bodies: dict[str, Program[Any, Any]] = {
+        "plain": flaky.retry(3),
+        "nested": flaky.retry(1).retry(1),
+        "branch": gather([pure(1), gather([flaky.timeout(9)])]).retry(3),
+        "fork": flaky.fork().bind(lambda fiber: fiber.join()).retry(3),
+        "timeout": provider.step("flaky", 9).timeout(1).retry(3),
+    }
+    return bodies[name]
+
+
+@pytest.mark.parametrize("name", ["plain", "nested", "branch", "fork", "timeout"])
+@simulated
+async def test_a_call_keeps_its_key_at_any_depth_of_a_retry(name: str) -> None:
+    provider = Provider(failures=3)
+    await life(retried(provider, name))
+    assert provider.calls == ["flaky"] * 4
+    assert provider.keys_of("flaky") == 1
+
+
+@simulated
+async def test_a_call_that_has_returned_is_a_new_step_in_the_next_attempt() -> None:
+    provider = Provider(failures=2)
+    await life(provider.step("first").then(provider.flaky()).retry(2))
+    assert provider.keys_of("first") == 3
+    assert provider.keys_of("flaky") == 1
+
+
+@simulated
+async def test_equal_calls_of_one_attempt_and_of_two_retries_have_keys_of_their_own() -> None:
+    provider = Provider()
+    twice = gather([provider.flaky().retry(2), provider.flaky().retry(2)], mode="collect")
+    await life(twice.then(fail("again")).retry(1).attempt().then(twice))
+    assert len(provider.calls) == 18
+    assert provider.keys_of("flaky") == 4
+
+
+@simulated
+async def test_an_ask_that_has_timed_out_changes_its_actor_once_under_a_retry() -> None:
+    book = virtual(Book, "b")
+    note = free_ask(book, Note("a", 7), timeout=5).retry(2)
+    assert await life(note.then(free_ask(book, Read()))) == ["a"]
+
+
+@simulated
+async def test_an_ask_that_has_had_a_declared_failure_is_a_new_step() -> None:
+    book = virtual(Book, "b")
+    attempt = free_ask(book, Note("a")).then(free_ask(book, Knock()))
+    assert await life(attempt.retry(1).lash(lambda error: pure(error.args))) == (2,)
+
+
+@simulated
+async def test_a_step_in_flight_keeps_its_key_and_attempt_if_new_code_adds_a_retry() -> None:
+    seen: list[tuple[str, int]] = []
+
+    async def work() -> None:
+        seen.append((step_key(), step_attempt()))
+        if len(seen) == 1:
+            raise ConnectionError
+        await asyncio.sleep(10)
+
+    attempt = free_call(work).refine(ConnectionError)
+    await life(attempt.or_else(attempt), 5)
+    await life(attempt.retry(1))
+    assert seen[1] == seen[2]
+
+
+def test_the_attempt_is_1_outside_of_a_durable_run() -> None:
+    assert step_attempt() == 1
