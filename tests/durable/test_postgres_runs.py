@@ -18,7 +18,7 @@ from waiting import until
 from effactor import Do, free_call, free_signal, program, pure
 from effactor._arguments import imported
 from effactor.coordination import Limit
-from effactor.errors import StoreFailed
+from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.transactions import execute
 

@@ -53,6 +53,7 @@ from waiting import until
 
 from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal, pool, virtual
 from effactor.agents import AgentSystem, PydanticAgent, StreamEvent, Task
+from effactor.errors import RunStuck
 from effactor.flow import agent
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import checkpoint, step_key

@@ -54,7 +54,7 @@ def place(order: Order) -> Do[str]:
         virtual(StoredPayment, order.customer),
         virtual(StoredLedger, order.customer),
     )
-    # A retry repeats the messages that had a reply. That is safe: the actors know an order by its id.
+    # A retry repeats the messages that had a reply, which is safe: an order is known by its id.
     return outcome((yield from checkout(shop, order).retry(once_more).attempt()))
 
 
