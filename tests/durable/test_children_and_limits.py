@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import also_under_run_free, on_every_engine
-from lives import DAY, BusyError, Engine, ticking, waits
+from lives import DAY, BusyError, Engine, let_fail, ticking, waits
 from waiting import until
 
 from effactor import (
@@ -171,7 +171,7 @@ async def test_the_id_of_another_run_is_a_defect_of_free_run(engine: Engine) -> 
     async with engine.process(parent, approval) as durable:
         await durable.start(approval(), id="taken")
         with pytest.raises(ValueError, match="free_run: a run with the id 'taken' exists"):
-            await ticking(durable.run(parent("taken"), id=engine.id))
+            await ticking(let_fail(durable, parent("taken"), engine.id))
         assert (await durable.status("taken")).state == "running"
 
 

@@ -16,7 +16,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
-from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, slow, ticking
+from lives import DAY, Book, BusyError, Engine, Knock, Note, Read, as_main, let_fail, slow, ticking
 from temporal_servers import connected, replay
 from waiting import until
 
@@ -468,7 +468,7 @@ async def test_a_failed_run_raises_as_run_free_does_and_keeps_its_id(engine: Eng
     async with engine.process(failing) as durable:
         for how, error in ("failure", BusyError), ("defect", ZeroDivisionError):
             with pytest.raises(error):
-                await durable.run(failing(how), id=engine.id + how)
+                await let_fail(durable, failing(how), engine.id + how)
             status = await durable.status(engine.id + how)
             assert status.state == "failed"
             assert status.program == f"failing({how!r})"
@@ -489,8 +489,9 @@ async def test_a_lone_surrogate_is_an_argument_a_result_and_a_failure(
 ) -> None:
     caplog.set_level("CRITICAL", "effactor.durable")  # xdist cannot send a log with a surrogate
     main = as_main(free_call(slow, "a\udc80", 0).bind(lambda output: free_call(refuse, output)))
-    with pytest.raises(ValueError, match="a\udc80"):
-        await engine.finish(main)
+    async with engine.process(main) as durable:
+        with pytest.raises(ValueError, match="a\udc80"):
+            await ticking(let_fail(durable, main(), engine.id))
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 from every_engine import on_engines
-from lives import Book, Engine, Knock, as_main, engine_of, simulated, waits
+from lives import Book, Engine, Knock, as_main, engine_of, let_fail, simulated, waits
 from meters import Meters
 from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
@@ -174,7 +174,7 @@ async def test_the_first_value_of_each_counter_is_zero() -> None:
         assert meters.values("runs.started") == {"s main": 0}
         assert meters.values("runs.ended")["s main failed"] == 0
         with pytest.raises(ConnectionError):
-            await durable.run(main(), id="r")
+            await let_fail(durable, main())
         assert meters.values("step.failures") == {"s charge ConnectionError": 0}
         assert meters.values("step.failures") == {"s charge ConnectionError": 1}
 

@@ -12,7 +12,7 @@ import postgres_node
 import pytest
 from faulty_network import FaultyNetwork
 from kafka_servers import new_name
-from lives import DAY, as_main, engine_of, outsider, process
+from lives import DAY, as_main, engine_of, let_fail, outsider, process
 from waiting import until
 
 from effactor import Do, free_call, free_signal, program, pure
@@ -141,7 +141,7 @@ async def test_any_text_can_be_in_a_signal_and_in_a_failure(
         await durable.start(main(), id="r")
         await durable.signal("r", "go", text, key=text)
         with pytest.raises(ValueError, match="a") as caught:
-            await durable.result("r")
+            await let_fail(durable, main())
     assert caught.value.args == (text,)
 
 

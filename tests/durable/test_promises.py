@@ -20,6 +20,7 @@ from lives import (
     Read,
     as_main,
     events_of,
+    let_fail,
     life,
     outsider,
     process,
@@ -439,9 +440,11 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
 )
 @simulated
 async def test_a_failed_run_raises_as_run_free_does(body: Any, error: Any, words: str) -> None:
+    main = as_main(body)
     for _ in "first", "joined":
-        with pytest.raises(error, match=words):
-            await life(body)
+        async with process(main) as durable:
+            with pytest.raises(error, match=words):
+                await let_fail(durable, main())
     async with outsider() as durable:
         assert (await durable.status("r")).state == "failed"
 

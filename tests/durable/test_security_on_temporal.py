@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Engine, as_main, slow, ticking, waits
+from lives import DAY, Engine, as_main, let_fail, slow, ticking, waits
 from temporal_servers import connected
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
@@ -303,7 +303,7 @@ async def test_no_text_shows_a_shared_object_or_a_hidden_field(shop: Engine) -> 
     gateway = Gateway(HIDDEN)
     async with shop.process(charging, shared={"gateway": gateway}) as durable:
         with pytest.raises(ValueError, match="ada"):
-            await durable.run(charging(gateway, Card("ada", "4242-4242")), id=shop.id)
+            await let_fail(durable, charging(gateway, Card("ada", "4242-4242")), shop.id)
     stored = await all_that_temporal_has(await connected(shop.where), shop.id)
     assert HIDDEN.encode() not in stored
     assert b"holder='ada'" in stored

@@ -309,6 +309,9 @@ async def test_nothing_of_a_shared_object_but_its_name_is_stored_or_shown(
     gateway = Gateway(SECRET)
     async with process(paying, path=file, shared={"gateway": gateway}) as durable:
         await durable.start(paying(gateway, ending), id="r")
+        await until(lambda: durable.runs("stuck"))
+        assert SECRET not in repr(await durable.status("r"))
+        await durable.fail("r")
         await until(lambda: durable.runs("failed"))
         assert "gateway" in (await durable.status("r")).program
     assert SECRET not in caplog.text

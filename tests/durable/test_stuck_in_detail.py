@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import traceback
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from effort import scaled
@@ -18,6 +18,7 @@ from lives import (
     Read,
     as_main,
     events_of,
+    let_fail,
     life,
     outsider,
     process,
@@ -45,9 +46,6 @@ from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import step_attempt, step_key
 from effactor_interpreters.durable.state_machine import Machine
-
-if TYPE_CHECKING:
-    from effactor.interpreters import Durable
 
 
 class Provider:
@@ -80,16 +78,6 @@ class Provider:
 # ------------------------------------------------------------ like `run_free`
 
 
-async def end_if_the_operator_fails(durable: Durable, call: Program[Any, Any]) -> Any:
-    await durable.start(call, id="r")
-    while True:
-        try:
-            return await durable.result("r")
-        except RunStuck as error:
-            assert error.__cause__ is not None, error  # noqa: PT017
-            await durable.fail("r")
-
-
 @pytest.mark.search
 @settings(max_examples=scaled(60), deadline=None)
 @given(raising_workflows())
@@ -107,7 +95,7 @@ def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) ->
         stored = Outside()
         main = as_main(stored.unguarded(workflow))
         async with process(main) as durable:
-            assert await end_of(end_if_the_operator_fails(durable, main())) == expected
+            assert await end_of(let_fail(durable, main())) == expected
         assert stored.effects == live.effects
 
     ended = simulate(scenario, jitter=0, max_delay=0)

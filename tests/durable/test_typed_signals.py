@@ -153,7 +153,7 @@ async def test_a_durable_run_refuses_such_a_type_too(tmp_path: Path) -> None:
         ActorSystem() as system,
         Durable(system, tmp_path / "runs.db", [waits_for_a_socket]) as durable,
     ):
-        with pytest.raises(TypeError, match="free_signal: type must consist of"):
+        with pytest.raises(RunStuck, match="free_signal: type must consist of"):
             await durable.run(waits_for_a_socket(), id="socket")
 
 

@@ -15,7 +15,7 @@ from uuid import UUID, uuid4
 
 import pytest
 from endpoints import served
-from lives import DAY, as_main, process
+from lives import DAY, as_main, let_fail, process
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -233,6 +233,11 @@ async def suspend() -> None:
 async def finish() -> Any:
     async with process(main) as durable:
         return await durable.run(main(), id="r")
+
+
+async def finish_or_fail() -> Any:
+    async with process(main) as durable:
+        return await let_fail(durable, main())
 
 
 def names_of_checkpoints() -> list[str]:
@@ -456,7 +461,7 @@ async def test_a_handler_of_approvals_cannot_wait_inside_of_a_step() -> None:
     waiting = HandleDeferredToolCalls[Any](hand_on)
     deploy(Agent(TWO, tools=[Tool(pay, requires_approval=True)], capabilities=[waiting]))
     with pytest.raises(exceptions.UserError, match="does not support waiting"):
-        await finish()
+        await finish_or_fail()
     assert PROVIDER.calls == ["model 0"]
 
 
@@ -582,7 +587,7 @@ async def test_retries_do_not_repeat_what_would_fail_again(error: Exception, att
     deploy(Agent(failing(error)))
     Scripted.retries = 2
     with pytest.raises(type(error)):
-        await finish()
+        await finish_or_fail()
     assert len(PROVIDER.calls) == attempts
 
 
@@ -603,7 +608,7 @@ async def test_the_error_of_a_provider_keeps_its_class_and_its_fields() -> None:
         deploy(Agent(OpenAIChatModel("small", provider=provider)))
         async with Scripted.theirs:
             with suppress(exceptions.ModelHTTPError):
-                await finish()
+                await finish_or_fail()
     with pytest.raises(exceptions.ModelRateLimitError) as stored:
         await finish()
     assert isinstance(stored.value, exceptions.ModelHTTPError)

@@ -12,6 +12,7 @@ from uuid import uuid4
 from waiting import until
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate
 from effactor_interpreters.durable.sql.engine import SqlEngine
 
@@ -117,6 +118,18 @@ async def life(body: Program[Any, Any, Any], seconds: float | None = None, **mor
             return running.result()
         running.cancel()
         return SUSPENDED
+
+
+async def let_fail(durable: Durable, call: Program[Any, Any, Any], run: str = "r") -> Any:
+    """Run a program to its end, with an operator who answers `fail` to each exception."""
+    await durable.start(call, id=run)
+    while True:
+        try:
+            return await durable.result(run)
+        except RunStuck as error:
+            if error.__cause__ is None:
+                raise
+        await durable.fail(run)
 
 
 def engine_of(durable: Durable) -> SqlEngine:
