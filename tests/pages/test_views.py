@@ -69,11 +69,11 @@ async def test_causes_are_stuck_runs_first_and_declared_failures_last(
 ) -> None:
     causes = (await read(web, "./")).partition("By cause")[2].partition("All runs")[0]
     assert re.findall(r"(\d+ (?:stuck|failed|retrying) .*?) newest", causes) == [
-        "3 stuck collect The code has changed at Gateway.charge",
         (
-            "5 failed collect HTTPStatusError: Client error '400 Bad Request' for url "
-            "'https://gateway.example/charges/<id>/1'"
+            "5 stuck collect Gateway.charge has raised HTTPStatusError: Client error "
+            "'400 Bad Request' for url 'https://gateway.example/charges/<id>/1'"
         ),
+        "3 stuck collect The code has changed at Gateway.charge",
         "1 retrying buy Payments.charge has failed with NoAnswer",
         "2 failed buy Declined: the card was declined · a declared failure",
         "1 failed buy Taken: another order has the seat · a declared failure",

@@ -131,6 +131,8 @@ def export(month: str) -> Do[None]:
 @program
 def collect(gateway: Gateway, invoice: str, customer: str) -> Do[Outcome, NoAnswer]:
     """A bad deployment of `invoices.collect`: it counts the attempts from 0."""
+    if customer == "eve":  # her runs stay stuck at their exception
+        return (yield from invoices.collect(gateway, invoice, customer))
     yield from invoices.answered(free_call(gateway.charge, Charge(invoice, 0, customer)))
     return Outcome.PAID
 
@@ -231,7 +233,7 @@ _SHARES = {
     "id LIKE '%eve'": 5,
     "id = 't-105'": 2,
     "id = 't-103'": 2,
-    "state = 'stuck'": 1,
+    "state = 'stuck' AND id LIKE '%gus'": 1,
 }
 _COPIES = """
     WITH RECURSIVE copies(number) AS (

@@ -83,6 +83,12 @@ def hasty(provider: Provider) -> Do[None, Any]:
 
 
 @program
+def trying_anew(provider: Provider) -> Do[None, Any]:
+    attempt = free_call(provider.charge_once, "ada").timeout(5)
+    yield from attempt.or_else(attempt).timeout(60)
+
+
+@program
 def notes() -> Do[None, Any]:
     yield from free_ask(LEDGER, Note("asked"))
     yield from free_tell(LEDGER, Note("told"))
@@ -116,7 +122,9 @@ def test_each_kind_of_step_survives_each_crash(seed: int) -> None:
     async def check(outcome: Succeeded[list[str]], system: ActorSystem) -> None:
         written, knocks = await system.ask(virtual(Ledger, "b"), Read())
         assert sorted(written) == sorted(outcome.value)
-        assert knocks == KNOCKS
+        # If the answer to `Enter` is lost, the next attempt knocks once more.
+        assert knocks in {KNOCKS, KNOCKS + 1}
+        assert any(note.startswith(f"knocks: {KNOCKS},") for note in written)
         assert await system.ask(virtual(Ledger, "all"), Read()) == (["b"], 0)
 
     verdict = crash_sweep(
@@ -191,12 +199,13 @@ def test_a_call_that_uses_its_key_passes() -> None:
 
 
 @pytest.mark.search
-def test_a_downtime_fires_the_first_timeout_and_the_retry_charges_again() -> None:
-    failure = failure_of(charged_once(hasty))
+def test_a_downtime_fires_the_first_timeout_and_the_retry_keeps_the_key() -> None:
+    assert charged_once(hasty)
+    failure = failure_of(charged_once(trying_anew))
     assert "was down for 6 s" in failure.deviations[0]
     assert "ran twice, the second time with a new step_key()" in failure.deviations[1]
-    assert not charged_once(hasty, token=failure.token)
-    assert charged_once(hasty, max_downtime=2)  # with 3, a repeated call ends too late
+    assert not charged_once(trying_anew, token=failure.token)
+    assert charged_once(trying_anew, max_downtime=2)  # with 3, a repeated call ends too late
 
 
 @pytest.mark.search

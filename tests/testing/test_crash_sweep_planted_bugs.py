@@ -33,7 +33,7 @@ from effactor import (
     program,
 )
 from effactor.interpreters import Verdict, crash_sweep
-from effactor.programs import step_key
+from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
 
 if TYPE_CHECKING:
@@ -196,7 +196,7 @@ def performs(has_bug: bool) -> Do[None, Any, Any]:
 
 
 async def pay_for(order: str | None) -> None:
-    await outside.move_slowly(order or step_key(), PRICE)
+    await outside.move_slowly(order or f"{step_key()}/{step_attempt()}", PRICE)
 
 
 @program
@@ -354,7 +354,7 @@ BUGS = [
     Bug(calls, "was down for 34,", ONCE, "pay_with_the_date"),
     Bug(asks, "died inside a step", ONCE | {"on_start": spawn_cashier}),
     Bug(performs, "died inside a step", ONCE | {"handlers": {Payment: handle_payment}}),
-    Bug(retries, "the second time with a new step_key()", ONCE),
+    Bug(retries, "the second time with the same step_key()", ONCE),
     Bug(trusts_its_hold, "was down for 34,", {"check": paid_if_shipped, "cancel": False}),
     Bug(forgets_the_timeout, "'approved' never came", APPROVAL | {"check": paid_if_shipped}),
     Bug(

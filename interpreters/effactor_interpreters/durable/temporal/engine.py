@@ -289,7 +289,8 @@ class TemporalEngine:
 
     async def _raise_if_held(self, reader: WorkflowReader) -> None:
         run = reader.description.id
-        if _state_of(reader.description) != "running":
+        # During a task, a `resume` may have been accepted which the history does not show yet.
+        if _state_of(reader.description) != "running" or reader.has_started_task:
             return
         held = (await reader.latest_decision()).held
         if held is None:

@@ -358,6 +358,11 @@ class WorkflowReader:
         return ""
 
     @property
+    def has_started_task(self) -> bool:
+        """Whether a worker has a workflow task. The history lacks what has come since its start."""
+        return self.description.raw_description.pending_workflow_task.HasField("started_time")
+
+    @property
     def has_failing_task(self) -> bool:
         """Whether the workflow itself fails again and again, whatever the code of the programs."""
         return (
