@@ -295,7 +295,7 @@ async def test_concurrent_calls_that_only_a_lambda_tells_apart_are_refused() -> 
 
     OUTSIDE.reset()
     OUTSIDE.body = equal_calls
-    with pytest.raises(ValueError, match="two concurrent calls have the name 'pay'"):
+    with pytest.raises(RunStuck, match="two concurrent calls have the name 'pay'"):
         await life(STEP)
     assert OUTSIDE.calls[:4] == [1, 1, 2, 3]
 
@@ -506,9 +506,9 @@ class Cashier(Actor[str], persistent="cashier"):
 async def test_a_persistent_actor_skips_its_checkpoints_and_cannot_tell_inside_of_one() -> None:
     await in_two_lives(nothing, free_ask(virtual(Cashier, "c"), "pay", timeout=DAY))
     assert OUTSIDE.calls == [1]
-    with pytest.raises(RuntimeError, match="tell: a persistent actor sends only with its commit"):
+    with pytest.raises(RunStuck, match="tell: a persistent actor sends only with its commit"):
         await life(free_ask(virtual(Cashier, "c"), "tell"), path="other.db")
-    with pytest.raises(RuntimeError, match="publish: a persistent actor sends only with its"):
+    with pytest.raises(RunStuck, match="publish: a persistent actor sends only with its"):
         await life(free_ask(virtual(Cashier, "c"), "publish"), path="third.db")
 
 
@@ -962,5 +962,5 @@ async def test_a_checkpoint_in_the_body_of_a_program_is_refused() -> None:
 
 async def test_a_checkpoint_in_another_thread_is_refused(tmp_path: Path) -> None:
     OUTSIDE.body = lambda: asyncio.to_thread(asyncio.run, checkpoint("pay", pay, 1))
-    with pytest.raises(RuntimeError, match="on the event loop of another thread"):
+    with pytest.raises(RunStuck, match="on the event loop of another thread"):
         await life(STEP, path=tmp_path / "shop.db")

@@ -344,7 +344,7 @@ def log_in() -> None:
 async def test_a_hidden_field_of_an_exception_is_not_shown_or_logged(
     file: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    with pytest.raises(LoginFailed):
+    with pytest.raises(RunStuck):
         await life(free_call(log_in), path=file)
     texts = [shown(body) for [body] in sql(file, "SELECT body FROM events")]
     assert "in log_in" in caplog.text

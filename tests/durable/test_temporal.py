@@ -44,7 +44,7 @@ from effactor import (
     virtual,
     zip_,
 )
-from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
+from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
 from effactor_interpreters.durable.events import JournalEvent
@@ -196,7 +196,7 @@ def local() -> Do[int]:
 
 
 async def test_a_function_that_cannot_travel_is_named_at_once(engine: Engine) -> None:
-    with pytest.raises(Unencodable, match=r"closure.*at the top of a module of the programs"):
+    with pytest.raises(RunStuck, match=r"closure.*at the top of a module of the programs"):
         await engine.finish(local)
 
 

@@ -63,7 +63,7 @@ def test_the_token_becomes_an_http_only_cookie(address: httpx.URL, browser: http
     answer = browser.get(address)
     assert answer.headers["location"] == "/"
     assert "httponly" in answer.headers["set-cookie"].lower()
-    assert "3 stuck" in text_of(browser.get("/"))
+    assert "8 stuck" in text_of(browser.get("/"))
 
 
 def test_nothing_is_shown_without_the_token(address: httpx.URL, browser: httpx.Client) -> None:

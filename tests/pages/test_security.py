@@ -24,6 +24,7 @@ from ui_clients import (
 )
 
 from effactor import Actor, ActorSystem, virtual
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, ui
 from effactor_interpreters.durable.interpreter import sql_engine_of
 
@@ -87,7 +88,7 @@ async def pages_about(where: str, value: object, run: str = "a", **options: Any)
             await durable.start(approval(value, name=run), id=run)
             await durable.signal(run, "other", value)
             await until_it_waits(durable, run)
-            with pytest.raises(ValueError, match=r"\S"):
+            with pytest.raises(RunStuck):
                 await durable.run(failing(value), id=f"{run} fails")
             await system.ask(virtual(Keeper, "k"), value)
         await durable.signal(run, run, value)  # it stays in the inbox
@@ -284,7 +285,7 @@ async def test_a_text_is_redacted_before_it_is_shortened(durable: Durable) -> No
 
 
 async def test_a_cause_is_redacted_before_the_id_in_it_is_replaced(durable: Durable) -> None:
-    with pytest.raises(ValueError, match="4242"):
+    with pytest.raises(RunStuck, match="4242"):
         await durable.run(failing("card 4242-4242-7"), id="7")
     async with mounted(durable, redact=r"\d+-\d+-\d+") as web:
         assert "4242" not in (await web.get("./")).text

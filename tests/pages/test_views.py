@@ -70,7 +70,7 @@ async def test_causes_are_stuck_runs_first_and_declared_failures_last(
     causes = (await read(web, "./")).partition("By cause")[2].partition("All runs")[0]
     assert re.findall(r"(\d+ (?:stuck|failed|retrying) .*?) newest", causes) == [
         (
-            "5 stuck collect Gateway.charge has raised HTTPStatusError: Client error "
+            "5 stuck collect its step `Gateway.charge` has raised HTTPStatusError: Client error "
             "'400 Bad Request' for url 'https://gateway.example/charges/<id>/1'"
         ),
         "3 stuck collect The code has changed at Gateway.charge",
