@@ -19,7 +19,7 @@ from typing_extensions import override
 import effactor.agents
 from effactor import ActorSystem, Do, HandlerFailed, program
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent
-from effactor.errors import ModelFailed
+from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import QuorumResult, agent, check
 from effactor.interpreters import Durable, explore, simulate
 from effactor.moa import moa_layer, moa_tree
@@ -258,8 +258,11 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
         return (yield from agent(Greeter).to_program("Hello"))
 
     async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
-        with pytest.raises(ImportError, match="a durable run needs") as raised:
+        with pytest.raises(RunStuck, match="ImportError: .*a durable run needs"):
             await durable.run(greet(), id="r")
+        await durable.fail("r")
+        with pytest.raises(ImportError, match="a durable run needs") as raised:
+            await durable.result("r")
     assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
     assert raised.match("pip install 'pydantic-ai-slim")
 

@@ -60,7 +60,7 @@ async def result_of(engine: Engine, main: Callable[[], Program[Any, Any]], *othe
         async with ActorSystem() as system:
             return await system.run_free(main())
     async with engine.process(main, *others) as durable:
-        return await ticking(durable.run(main(), id=engine.id))
+        return await ticking(let_fail(durable, main(), engine.id))
 
 
 # ---------------------------------------------------------------- children

@@ -243,8 +243,8 @@ async def test_a_signal_that_is_sent_twice_at_once_counts_once_for_its_key(table
 async def test_a_refusal_that_meets_a_join_leaves_the_run_to_the_new_replica(
     tables: Tables,
 ) -> None:
-    is_stuck = await tables.write_during(join("bob"), refuse())
-    assert not is_stuck
+    refusal = await tables.write_during(join("bob"), refuse())
+    assert not refusal.is_last
 
 
 async def test_a_refused_run_is_stuck_only_when_the_last_other_replica_has_left(

@@ -36,7 +36,9 @@ def test_the_runs_of_a_release_continue(
     path = tmp_path / "shop.db"
     load(journal.read_text(encoding="utf-8"), path)
     with closing(sqlite3.connect(path)) as db:
-        stored = set(db.execute("SELECT run, key FROM events WHERE kind = 'step' AND is_settled"))
+        # A retry uses the key of a step that has failed again.
+        returned = """kind = 'step' AND is_settled AND body LIKE '{"$ok"%'"""
+        stored = set(db.execute(f"SELECT run, key FROM events WHERE {returned}"))  # noqa: S608
     assert asyncio.run(stuck_runs(path)) == {}
 
     expected = json.loads(journal.with_suffix(".json").read_text(encoding="utf-8"))

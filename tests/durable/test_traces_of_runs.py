@@ -15,6 +15,7 @@ from opentelemetry.trace import get_current_span
 from traced import Traced
 
 from effactor import ActorSystem, Do, free_ask, free_call, free_signal, gather, program, virtual
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, trace_messages
 from effactor.programs import Again, free_run
 from effactor_interpreters.durable.performer import LOG
@@ -206,7 +207,7 @@ async def test_the_log_line_of_a_failed_run_has_its_trace_also_after_a_replay(
     try:
         async with worker(engine, traced, main) as durable:
             await durable.signal("r", "go")
-            with suppress(ValueError):
+            with suppress(RunStuck):
                 await durable.result("r")
     finally:
         LOG.removeFilter(note)
