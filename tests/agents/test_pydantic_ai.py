@@ -258,7 +258,7 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
         return (yield from agent(Greeter).to_program("Hello"))
 
     async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
-        with pytest.raises(RunStuck, match="ImportError: .*a durable run needs"):
+        with pytest.raises(RunStuck, match="has raised ImportError"):
             await durable.run(greet(), id="r")
         await durable.fail("r")
         with pytest.raises(ImportError, match="a durable run needs") as raised:

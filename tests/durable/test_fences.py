@@ -74,7 +74,7 @@ def release(wake: float | None = NOW) -> Transaction[float | None]:
     return run_ownership.release(OWNED, wake, inbox_read=0, now=NOW)
 
 
-def refuse() -> Transaction[bool]:
+def refuse() -> Transaction[run_ownership.Refusal]:
     return run_ownership.refuse(OWNED, MISFIT, inbox_read=0, now=NOW, is_suspect=False)
 
 

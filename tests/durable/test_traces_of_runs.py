@@ -214,8 +214,10 @@ async def test_the_log_line_of_a_failed_run_has_its_trace_also_after_a_replay(
     assert "start main > call refuse" in traced.paths()
     context = traced.first("call refuse").context
     assert context is not None
-    line = f"the run 'r' has failed: ValueError: no (trace_id={context.trace_id:032x})"
-    assert (line, context.trace_id) in lines
+    [(line, trace_id)] = [each for each in lines if "is stuck" in each[0]]
+    assert "has raised ValueError: no" in line
+    assert line.endswith(f"(trace_id={context.trace_id:032x})")
+    assert trace_id == context.trace_id
 
 
 @pytest.mark.parametrize("link", ["{", "[1]", '{"traceparent": 1}', '{"traceparent": "x"}'])
