@@ -213,10 +213,15 @@ def one_line(text: str, width: int) -> str:
     """
     line = redacted(text)[: width + 1]  # cut first: a message may hold megabytes
     if "://" in line:
-        line = _CREDENTIALS.sub("://***@", line)
+        line = without_credentials(line)
     if not line.isprintable():  # this check is much faster than `printable`
         line = printable(line).replace("\n", " ")
     return line if len(line) <= width else f"{line[: width - 3]}..."
+
+
+def without_credentials(text: str) -> str:
+    """Hide the user and the password of each URL in a text."""
+    return _CREDENTIALS.sub("://***@", text)
 
 
 def without_addresses(text: str) -> str:

@@ -6,7 +6,7 @@ from traceback import format_exception
 from typing import Final
 
 from effactor._declared import declared_fields
-from effactor._quoting import class_of, error_text, text_of
+from effactor._quoting import class_of, error_text, text_of, without_credentials
 
 _MAX_DEPTH: Final = 10
 _LONGEST_TRACEBACK: Final = 10_000  # characters
@@ -24,7 +24,7 @@ def without_secrets(error: BaseException) -> BaseException:
 
 def traceback_of(error: BaseException) -> str:
     """Write the traceback of an exception, as `without_secrets` has it; of a long one, the ends."""
-    text = "".join(format_exception(without_secrets(error))).rstrip()
+    text = without_credentials("".join(format_exception(without_secrets(error))).rstrip())
     if len(text) <= _LONGEST_TRACEBACK:
         return text
     half = _LONGEST_TRACEBACK // 2
