@@ -76,9 +76,9 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
     (lambda d: d.status("8"), LookupError, "'8'; start it first"),
     (signal_too_late, LookupError, "'7' has ended"),
     (lambda d: d.result("5"), LookupError, "no run with the id '5'"),
-    (lambda d: d.restart("6"), LookupError, "no run with the id '6'"),
-    (lambda d: d.restart("8", at=0), ValueError, "at must be"),
-    (lambda d: d.restart("8", at="1"), TypeError, "at must be"),
+    (lambda d: d.resume("6"), LookupError, "no run with the id '6'"),
+    (lambda d: d.fail("6"), LookupError, "no run with the id '6'"),
+    (lambda d: d.terminate("6"), LookupError, "no run with the id '6'"),
     (lambda d: d.runs("done"), ValueError, 'state must be "running", "stuck"'),
     (lambda d: d.runs(program=order(1)), TypeError, "a function with @program, or its name"),
     (lambda d: d.runs(since=datetime(2026, 1, 1)), ValueError, "needs a time zone"),  # noqa: DTZ001
@@ -174,9 +174,9 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
         execute(file, "CREATE TABLE runs (x)")
     else:
         asyncio.run(life(pure(1), path=file))
-        execute(file, f"PRAGMA user_version = {4 if kind == 'newer' else 1}")
+        execute(file, f"PRAGMA user_version = {99 if kind == 'newer' else 1}")
     before = file.read_bytes()
-    formats = {"newer": "has format 4.*upgrade", "older": "has format 1.*use a new one"}
+    formats = {"newer": "has format 99.*upgrade", "older": "has format 1.*use a new one"}
     words = formats.get(kind, "not a file of effactor")
     with pytest.raises(StoreFailed, match=words):
         asyncio.run(life(pure(1), path=file))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from every_engine import also_under_run_free, on_every_engine
-from lives import DAY, BusyError, Engine, ticking, waits
+from lives import DAY, BusyError, Engine, let_fail, ticking, waits
 from waiting import until
 
 from effactor import (
@@ -60,7 +60,7 @@ async def result_of(engine: Engine, main: Callable[[], Program[Any, Any]], *othe
         async with ActorSystem() as system:
             return await system.run_free(main())
     async with engine.process(main, *others) as durable:
-        return await ticking(durable.run(main(), id=engine.id))
+        return await ticking(let_fail(durable, main(), engine.id))
 
 
 # ---------------------------------------------------------------- children
@@ -171,7 +171,7 @@ async def test_the_id_of_another_run_is_a_defect_of_free_run(engine: Engine) -> 
     async with engine.process(parent, approval) as durable:
         await durable.start(approval(), id="taken")
         with pytest.raises(ValueError, match="free_run: a run with the id 'taken' exists"):
-            await ticking(durable.run(parent("taken"), id=engine.id))
+            await ticking(let_fail(durable, parent("taken"), engine.id))
         assert (await durable.status("taken")).state == "running"
 
 
@@ -323,7 +323,7 @@ def changed_middle() -> Any:
 
 @pytest.mark.search
 @on_every_engine
-async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_parent(
+async def test_terminate_returns_permits_cancels_children_and_tells_the_parent(
     engine: Engine,
 ) -> None:
     SEEN.clear()
@@ -336,7 +336,7 @@ async def test_a_forced_end_returns_permits_cancels_children_and_tells_the_paren
     async with engine.process(grandparent, changed_middle(), tidy, passer) as durable:
         with pytest.raises(RunStuck):
             await ticking(durable.result("middle"))
-        await durable.cancel("middle", force=True)
+        await durable.terminate("middle")
         assert await ticking(durable.result(engine.id)) == "the run 'middle' was cancelled"
         await ticking(durable.result("next"))
         with pytest.raises(RunCancelled):

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import yaml
 from every_engine import on_engines
-from lives import Book, Engine, Knock, as_main, engine_of, simulated, waits
+from lives import Book, Engine, Knock, as_main, engine_of, let_fail, simulated, waits
 from meters import Meters
 from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
@@ -176,7 +176,7 @@ async def test_the_first_value_of_each_counter_is_zero() -> None:
         assert meters.values("runs.started") == {"s main": 0}
         assert meters.values("runs.ended")["s main failed"] == 0
         with pytest.raises(ConnectionError):
-            await durable.run(main(), id="r")
+            await let_fail(durable, main())
         assert meters.values("step.failures") == {"s charge ConnectionError": 0}
         assert meters.values("step.failures") == {"s charge ConnectionError": 1}
 
@@ -249,6 +249,25 @@ async def test_the_waits_of_another_engine_in_the_same_store_do_not_count(engine
         assert await database.read(partial(permits.waits, 15.0)) == (0, 0.0)
 
 
+def raises() -> None:
+    raise KeyError
+
+
+@on_real_engines
+async def test_an_exception_is_counted_once_and_so_is_the_permit_that_it_holds(
+    engine: Engine,
+) -> None:
+    meters = Meters()
+    main = as_main(Limit("mail", 4).with_permit(free_call(raises)))
+    async with measured(engine, meters.provider, main) as durable:
+        await durable.start(main(), id=engine.id)
+        await meters.until("limit.stuck", {"s": 1})
+        await durable.signal(engine.id, "go")
+        await durable.cancel(engine.id)
+        await meters.until("limit.stuck", {"s": 0})
+        assert sum(meters.values("runs.stuck").values()) == 1
+
+
 @on_real_engines
 async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None:
     meters = Meters()
@@ -260,7 +279,7 @@ async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None
     async with measured(engine, meters.provider, changed) as durable:
         await durable.signal(engine.id, "go")
         await meters.until("durable.runs", nothing | {"s stuck": 1})
-        await durable.cancel(engine.id, force=True)
+        await durable.terminate(engine.id)
         await meters.until("durable.runs", nothing | {"s cancelled": 1})
 
 

@@ -12,13 +12,13 @@ import postgres_node
 import pytest
 from faulty_network import FaultyNetwork
 from kafka_servers import new_name
-from lives import DAY, as_main, engine_of, outsider, process
+from lives import DAY, as_main, engine_of, let_fail, outsider, process
 from waiting import until
 
 from effactor import Do, free_call, free_signal, program, pure
 from effactor._arguments import imported
 from effactor.coordination import Limit
-from effactor.errors import StoreFailed
+from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.transactions import execute
 
@@ -141,7 +141,7 @@ async def test_any_text_can_be_in_a_signal_and_in_a_failure(
         await durable.start(main(), id="r")
         await durable.signal("r", "go", text, key=text)
         with pytest.raises(ValueError, match="a") as caught:
-            await durable.result("r")
+            await let_fail(durable, main())
     assert caught.value.args == (text,)
 
 
@@ -166,9 +166,9 @@ async def test_what_a_process_sends_does_not_wait_until_others_reach_the_time_of
         await ahead.signal("r", "go")
         assert is_due()
         async with process(main, path=url) as durable:
-            with pytest.raises(ValueError, match="broken"):
+            with pytest.raises(RunStuck, match="broken"):
                 await durable.result("r")
-        await ahead.restart("r")
+        await ahead.resume("r")
         assert is_due()
 
 

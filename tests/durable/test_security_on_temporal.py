@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Engine, as_main, slow, ticking, waits
+from lives import DAY, Engine, as_main, let_fail, slow, ticking, waits
 from temporal_servers import connected
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
@@ -150,7 +150,7 @@ async def test_a_foreign_workflow_is_stuck(shop: Engine, name: str, arguments: l
         await client.start_workflow(name, args=arguments, id=shop.id, task_queue=queue)
         with pytest.raises(RunStuck):
             await ticking(durable.result(shop.id))
-        assert await durable.cancel(shop.id, force=True)
+        assert await durable.terminate(shop.id)
 
 
 class Scrambling(PayloadCodec, WithSerializationContext):
@@ -207,7 +207,7 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
         await durable.start(old(HIDDEN), id=shop.id)
         await shop.waits(durable, "signal 'go'")
         await durable.signal(shop.id, "go", HIDDEN)
-        with pytest.raises(ValueError, match=HIDDEN):
+        with pytest.raises(RunStuck, match=HIDDEN):
             await durable.result(shop.id)
         assert HIDDEN in (await durable.status(shop.id)).reason
     stored = await all_that_temporal_has(client, shop.id)
@@ -217,11 +217,11 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
         yield from free_call(decline, text)
 
     async with shop.process(secretive) as durable:
-        await durable.restart(shop.id)
+        await durable.resume(shop.id)
         with pytest.raises(RunStuck, match=HIDDEN):
             await ticking(durable.result(shop.id))
         stored += await all_that_temporal_has(client, shop.id)
-        await durable.cancel(shop.id, force=True)
+        await durable.terminate(shop.id)
     stored += await all_that_temporal_has(client, shop.id)
     assert b"secretive" in stored
     assert HIDDEN.encode() not in stored
@@ -303,7 +303,7 @@ async def test_no_text_shows_a_shared_object_or_a_hidden_field(shop: Engine) -> 
     gateway = Gateway(HIDDEN)
     async with shop.process(charging, shared={"gateway": gateway}) as durable:
         with pytest.raises(ValueError, match="ada"):
-            await durable.run(charging(gateway, Card("ada", "4242-4242")), id=shop.id)
+            await let_fail(durable, charging(gateway, Card("ada", "4242-4242")), shop.id)
     stored = await all_that_temporal_has(await connected(shop.where), shop.id)
     assert HIDDEN.encode() not in stored
     assert b"holder='ada'" in stored

@@ -15,6 +15,7 @@ from opentelemetry.trace import get_current_span
 from traced import Traced
 
 from effactor import ActorSystem, Do, free_ask, free_call, free_signal, gather, program, virtual
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, trace_messages
 from effactor.programs import Again, free_run
 from effactor_interpreters.durable.performer import LOG
@@ -206,15 +207,17 @@ async def test_the_log_line_of_a_failed_run_has_its_trace_also_after_a_replay(
     try:
         async with worker(engine, traced, main) as durable:
             await durable.signal("r", "go")
-            with suppress(ValueError):
+            with suppress(RunStuck):
                 await durable.result("r")
     finally:
         LOG.removeFilter(note)
     assert "start main > call refuse" in traced.paths()
     context = traced.first("call refuse").context
     assert context is not None
-    line = f"the run 'r' has failed: ValueError: no (trace_id={context.trace_id:032x})"
-    assert (line, context.trace_id) in lines
+    [(line, trace_id)] = [each for each in lines if "is stuck" in each[0]]
+    assert "has raised ValueError: no" in line
+    assert line.endswith(f"(trace_id={context.trace_id:032x})")
+    assert trace_id == context.trace_id
 
 
 @pytest.mark.parametrize("link", ["{", "[1]", '{"traceparent": 1}', '{"traceparent": "x"}'])

@@ -24,6 +24,7 @@ from ui_clients import (
 )
 
 from effactor import Actor, ActorSystem, virtual
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, ui
 from effactor_interpreters.durable.interpreter import sql_engine_of
 
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.process
 
 SECRET = "4242424242424242"  # noqa: S105
-ACTIONS = ("signal", "cancel", "restart", "restart-all")
+ACTIONS = ("signal", "resume", "fail", "cancel", "terminate", "resume-all", "terminate-all")
 PATHS = ("./", "cause", "run", "actors", "limits", "replicas", *ACTIONS)
 
 
@@ -87,17 +88,17 @@ async def pages_about(where: str, value: object, run: str = "a", **options: Any)
             await durable.start(approval(value, name=run), id=run)
             await durable.signal(run, "other", value)
             await until_it_waits(durable, run)
-            with pytest.raises(ValueError, match=r"\S"):
+            with pytest.raises(RunStuck):
                 await durable.run(failing(value), id=f"{run} fails")
             await system.ask(virtual(Keeper, "k"), value)
         await durable.signal(run, run, value)  # it stays in the inbox
         async with mounted(durable, **options) as web:
             pages = [await web.get(path, params={"id": run}) for path in ("./", "run", "signal")]
             failed = {"id": f"{run} fails"}
-            pages += [await web.get(path, params=failed) for path in ("run", "restart")]
+            pages += [await web.get(path, params=failed) for path in ("run", "resume")]
             pages += [await web.get("./"), await web.get("actors?id=k")]
             [cause] = links(pages[-2], "cause?")
-            pages += [await web.get(cause), await web.get(cause.replace("cause", "restart-all"))]
+            pages += [await web.get(cause), await web.get(cause.replace("cause", "resume-all"))]
             assert {page.status_code for page in pages} == {200}
             pages.append(await web.get("run", params={"id": f"{run} is unknown"}))
     return [page.text for page in pages]
@@ -284,7 +285,7 @@ async def test_a_text_is_redacted_before_it_is_shortened(durable: Durable) -> No
 
 
 async def test_a_cause_is_redacted_before_the_id_in_it_is_replaced(durable: Durable) -> None:
-    with pytest.raises(ValueError, match="4242"):
+    with pytest.raises(RunStuck, match="4242"):
         await durable.run(failing("card 4242-4242-7"), id="7")
     async with mounted(durable, redact=r"\d+-\d+-\d+") as web:
         assert "4242" not in (await web.get("./")).text
