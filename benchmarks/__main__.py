@@ -15,6 +15,7 @@ from dataclasses import asdict
 
 from benchmarks import (
     asks,
+    busy_runs,
     checkpoints,
     combinators,
     databases,
@@ -65,6 +66,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         processes,
         hosts,
         durable,
+        busy_runs,
         on_postgres,
         checkpoints,
         on_temporal,

@@ -21,6 +21,7 @@ from effactor_interpreters.durable.events import (
 )
 from effactor_interpreters.durable.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.sql.inbox import InboxItem
+from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.storage.checkpoints import ShownCheckpoint
 from effactor_interpreters.storage.values import shown
 
@@ -105,6 +106,11 @@ def line_of_checkpoint(checkpoint: ShownCheckpoint) -> JournalLine:
     value = "a long value" if checkpoint.body is None else shown(checkpoint.body)
     what = f"checkpoint {checkpoint.name}"
     return _line(checkpoint.at, "checkpoint", checkpoint.step, what, value)
+
+
+def line_of_mark(mark: Mark) -> JournalLine:
+    """Describe a takeover or a repeated step."""
+    return _line(mark.at, mark.kind, mark.position, f"{mark.kind} {mark.what}", "")
 
 
 def _line(at: float, kind: str, key: str, what: str, value: str) -> JournalLine:

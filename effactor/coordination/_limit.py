@@ -29,9 +29,9 @@ class Limit:
     A run keeps its permit while it sleeps or is stuck. So take nested limits in one order, and do
     not hold a permit that your children need.
 
-    A name has one size at a time: while it is in use, a process that asks with a second size or
-    *per* gets a `ValueError`. A deployment may change both numbers. The new ones count as soon as
-    the new code takes or returns a permit, and no holder loses its permit.
+    A name has one size at a time, and the latest code to use the limit sets it, together with
+    *per*. So a deployment can change both numbers, also for the runs that wait already. No holder
+    loses its permit.
 
     Attributes:
         name: What identifies it.
@@ -93,11 +93,3 @@ class WithinLimit(InternalOperation[A_co, E_co]):
     @override
     def describe(self) -> str:
         return f"run with a permit of {self.limit!r}"
-
-
-def two_sizes(wanted: Limit, in_use: Limit) -> ValueError:
-    """Make the error for a name that has two sizes at one time."""
-    return ValueError(
-        f"with_permit: {wanted!r} has the name of {in_use!r}, which is in use; define the limit "
-        "once, or give each its own name"
-    )

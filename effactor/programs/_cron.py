@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timezone, tzinfo
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from effactor._arguments import check_type, imported
 from effactor._quoting import quoted
@@ -18,6 +18,18 @@ _ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _MARGIN: Final = 0.001  # seconds; more than any rounding of a clock
 
 
+class OtherCron(NamedTuple):
+    """The result of the sleep of a `free_cron` that a durable run has begun with other code.
+
+    Attributes:
+        cron: The expression and zone of that code, as in `Sleep.cron`.
+        has_fired: Whether the time of that expression has come. Otherwise new code has replaced it.
+    """
+
+    cron: str
+    has_fired: bool
+
+
 def free_cron(
     expression: str, *, zone: str = "UTC", after: datetime | None = None
 ) -> Program[datetime]:
@@ -25,6 +37,9 @@ def free_cron(
 
     A schedule is a run that calls this, starts its job, and returns `Again`. After a downtime it
     fires once. To catch up on every time that was missed, pass the last result as *after*.
+
+    If a deployment changes the expression or the zone while a durable run waits here, the next
+    time counts from the first replay with the new code, also with *after*.
 
     Daylight saving is handled as by Debian's cron. A fixed time that the clock skips comes at the
     end of the gap, and one that the clock repeats comes once.
@@ -58,8 +73,19 @@ def free_cron(
 def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
     """Do what `free_cron` says. Errors and traces call the wait by this function's name."""
     now = yield from free_now()
-    due = _next_time(expression, zone, after or now)
-    yield from Sleep(max((due - now).total_seconds(), 0.0), cron=f"{expression} {zone}")
+    since = after or now
+    while True:
+        due = _next_time(expression, zone, since)
+        sleep = Sleep(max((due - now).total_seconds(), 0.0), cron=f"{expression} {zone}")
+        other = yield from cast("Program[object]", sleep)  # a durable run may give it a result
+        if not isinstance(other, OtherCron):
+            break
+        if other.has_fired:
+            old_expression, _, old_zone = other.cron.rpartition(" ")
+            due = _next_time(old_expression, old_zone, since)
+            break
+        now = yield from free_now()
+        since = max(since, now)
     now = yield from free_now()
     if now < due:
         # Timers do not follow the time of day exactly, and the next call would return this time

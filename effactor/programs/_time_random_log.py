@@ -32,7 +32,7 @@ class Sleep(Operation[None]):
     Attributes:
         seconds: The duration.
         is_pause: Whether a schedule has asked for it, as the backoff of a `retry` does.
-        cron: For readers: the expression and zone of the `free_cron` that has asked for it, if any.
+        cron: The expression and zone of the `free_cron` that has asked for it, if any.
     """
 
     seconds: float

@@ -174,9 +174,9 @@ def test_a_file_that_is_not_ours_is_refused_and_unchanged(file: Path, kind: str)
         execute(file, "CREATE TABLE runs (x)")
     else:
         asyncio.run(life(pure(1), path=file))
-        execute(file, f"PRAGMA user_version = {4 if kind == 'newer' else 1}")
+        execute(file, f"PRAGMA user_version = {5 if kind == 'newer' else 1}")
     before = file.read_bytes()
-    formats = {"newer": "has format 4.*upgrade", "older": "has format 1.*use a new one"}
+    formats = {"newer": "has format 5.*upgrade", "older": "has format 1.*use a new one"}
     words = formats.get(kind, "not a file of effactor")
     with pytest.raises(StoreFailed, match=words):
         asyncio.run(life(pure(1), path=file))

@@ -7,7 +7,7 @@ tables.
 from __future__ import annotations
 
 import asyncio
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -258,14 +258,47 @@ async def test_an_interrupted_waiter_and_a_failed_holder_keep_no_permit(engine: 
 
 
 @program
-def two_sizes() -> Do[None]:
-    yield from DOOR.with_permit(Limit("door", 2).with_permit(pure(None)))
+def growing() -> Do[str]:
+    return (yield from DOOR.with_permit(Limit("door", 2).with_permit(pure("inside"))))
+
+
+@program
+def shrinking() -> Do[str, Any]:
+    second = DOOR.with_permit(pure("inside")).timeout(0.05).lash(lambda _: pure("outside"))
+    return (yield from Limit("door", 2).with_permit(second))
 
 
 @also_under_run_free
-async def test_one_name_with_two_sizes_is_an_error(engine: Engine) -> None:
-    with pytest.raises(ValueError, match=r"Limit\('door', 2\) has the name of Limit\('door', 1\)"):
-        await result_of(engine, two_sizes)
+async def test_the_latest_size_of_a_limit_wins_if_it_is_larger(engine: Engine) -> None:
+    assert await result_of(engine, growing) == "inside"
+
+
+@also_under_run_free
+async def test_the_latest_size_of_a_limit_wins_if_it_is_smaller(engine: Engine) -> None:
+    assert await result_of(engine, shrinking) == "outside"
+
+
+def exporting(size: int) -> Any:
+    @program
+    def export() -> Do[None]:
+        yield from Limit("exports", size).with_permit(free_signal("done"))
+
+    return export
+
+
+@pytest.mark.search
+@on_every_engine
+async def test_a_deployment_that_raises_a_limit_serves_those_who_wait(engine: Engine) -> None:
+    old = exporting(1)
+    async with engine.process(old) as durable:
+        await durable.start(old(), id="first")
+        await waits(durable, "first", "signal 'done'")
+        for run in ("second", "third"):
+            await durable.start(old(), id=run)
+            await waits(durable, run, "permit of Limit 'exports'")
+    async with engine.process(exporting(3)) as durable:
+        for run in ("second", "third"):
+            await waits(durable, run, "signal 'done'")
 
 
 @program
@@ -359,3 +392,25 @@ def catching_up(last: datetime = datetime(1999, 1, 1, 3, tzinfo=UTC)) -> Do[Agai
 async def test_a_schedule_catches_up_on_each_time_that_it_has_missed(engine: Engine) -> None:
     await result_of(engine, catching_up, noting)
     assert SEEN == ["02 03:00+0900", "03 03:00+0900"]
+
+
+@pytest.mark.search
+@on_every_engine
+async def test_a_changed_cron_expression_counts_from_the_replay_that_sees_it(
+    engine: Engine,
+) -> None:
+    def scheduled(expression: str) -> Any:
+        @program
+        def report() -> Do[float]:
+            began = yield from free_now()
+            due = yield from free_cron(expression, after=began - timedelta(hours=1))
+            yield from free_signal("go")
+            return (due - began).total_seconds()
+
+        return report
+
+    leap_day = "0 0 29 2 *"
+    await engine.suspend(scheduled(leap_day), at="timer")
+    await engine.suspend(scheduled("* * * * * *"))
+    # This replay comes later, and with a third expression. It must find the same time.
+    assert 0 < await engine.finish(scheduled("0 3 * * *"), signals="go") < 100

@@ -102,7 +102,7 @@ async def test_a_run_is_not_evicted_while_a_canceled_step_cleans_up() -> None:
 async def test_a_run_is_not_evicted_before_it_has_stored_a_signal_that_it_has_read(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def no_time(_replica: Replica, _history: int) -> float:
+    def no_time(_replica: Replica, _history: int, _replay_seconds: float) -> float:
         return 0
 
     async def send_unnoticed() -> None:

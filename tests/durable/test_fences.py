@@ -91,6 +91,8 @@ async def events_after_start(tables: Tables) -> list[JournalEvent]:
 
 
 async def test_a_run_that_has_an_owner_cannot_be_claimed(tables: Tables) -> None:
+    assert await tables.write(run_ownership.claim("bob", NOW, 1, are_new=True)) == []
+    await tables.write(raise_epoch())
     assert await tables.write(run_ownership.claim("bob", NOW, 1)) == []
 
 
@@ -104,7 +106,7 @@ async def test_of_two_claims_at_once_only_the_first_gets_the_run(tables: Tables)
 
 async def test_a_claim_raises_the_epoch(tables: Tables) -> None:
     await tables.write(execute("UPDATE effactor_runs SET owner = NULL"))
-    [claim] = await tables.write(run_ownership.claim("bob", NOW, 1))
+    [claim] = await tables.write(run_ownership.claim("bob", NOW, 1, are_new=True))
     assert claim.ownership == Ownership("r", "bob", 1)
 
 
@@ -205,6 +207,38 @@ async def test_an_owner_that_finds_one_number_taken_stores_nothing_of_its_commit
     with pytest.raises(LostRun):
         await tables.write(journal.append(update, NOW, is_harmless=False))
     assert await events_after_start(tables) == [STEP]
+
+
+# ---------------------------------------------------------------- the database has gone back
+
+AFTER_A_GAP = update_with(STEP._replace(number=2))
+WRITES_AFTER_A_GAP: dict[str, Callable[[], Transaction[object]]] = {
+    "one event": lambda: journal.append_one(AFTER_A_GAP),
+    "any update": lambda: journal.append(AFTER_A_GAP, NOW, is_harmless=False),
+    "last events": lambda: journal.store_last_events(AFTER_A_GAP),
+    "again": lambda: journal.continue_as_new(AFTER_A_GAP, CALL, [], NOW),
+    "end": lambda: journal.end(update_with(), Ending("succeeded", "", "null"), 2, [], NOW),
+}
+
+
+@pytest.mark.parametrize("write", WRITES_AFTER_A_GAP)
+async def test_an_event_is_not_stored_without_its_predecessor(tables: Tables, write: str) -> None:
+    with pytest.raises(LostRun):
+        await tables.write(WRITES_AFTER_A_GAP[write]())
+    assert await events_after_start(tables) == []
+
+
+@pytest.mark.parametrize("lost_seconds", [0, 1])
+async def test_a_lease_ends_if_the_database_has_lost_its_last_renewal(
+    tables: Tables, lost_seconds: int
+) -> None:
+    async with ActorSystem() as system:
+        lease = ServerLease(tables.database, "bob", LEASE, system_of(system).world)
+        await lease.take()
+        go_back = "UPDATE effactor_replicas SET expires = expires - $1"
+        await tables.write(execute(go_back, lost_seconds))
+        await lease._renew()  # pyright: ignore[reportPrivateUsage]
+        assert lease.is_valid() is (lost_seconds == 0)
 
 
 # ---------------------------------------------------------------- senders

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -32,12 +33,14 @@ from effactor_interpreters.durable.run_steps import (
     TakePermit,
     permit_signal,
 )
-from effactor_interpreters.durable.sql import journal
-from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
+from effactor_interpreters.durable.sql import journal, replica
+from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
 from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from effactor.interpreters import Durable
     from effactor_interpreters.storage.transactions import Transaction
 
@@ -121,7 +124,7 @@ async def test_waiters_that_time_out_neither_lengthen_nor_shorten_a_rest() -> No
 @pytest.mark.parametrize(
     ("old", "new", "seconds", "starts"),
     [
-        (Limit("api", 1), Limit("api", 3), 100, [0, 100, 100, 100, 200]),
+        (Limit("api", 1), Limit("api", 3), 100, [0, 10, 10, 100, 110]),
         (Limit("api", 3), Limit("api", 1), 100, [0, 0, 0, 100, 200]),
         (Limit("api", 2, per=60), Limit("api", 1, per=100), 0, [0, 0, 60, 60, 160]),
     ],
@@ -138,6 +141,26 @@ async def test_a_deployment_changes_the_size_of_a_limit_in_use(
     async with process(limited_by(new, seconds)):
         await asyncio.sleep(1000)
     assert starts == STARTS
+
+
+@pytest.mark.search
+@simulated
+async def test_a_larger_limit_holds_when_the_replica_with_the_old_code_has_left() -> None:
+    old = limited_by(Limit("api", 1), DAY)
+    server = "postgresql://db/shop"
+    async with AsyncExitStack() as new_replica:
+        async with process(old, path=server) as durable:
+            await start_jobs(durable, old, 3)
+            await asyncio.sleep(10)
+            new = limited_by(Limit("api", 3), DAY)
+            with pytest.MonkeyPatch.context() as patch:  # the old replica claims the woken run
+                joined = await new_replica.enter_async_context(process(new, path=server))
+                patch.setattr(engine_of(joined).replica, "_arriving", replica.MAX_RUNS)
+                engine_of(durable).database.hints.send(DUE)
+                await asyncio.sleep(10)
+            assert len(STARTS) == 1
+        await asyncio.sleep(10)
+    assert len(STARTS) == 3
 
 
 @simulated
@@ -179,6 +202,10 @@ async def test_a_replaced_owner_takes_no_permit_and_starts_no_child(engine: Engi
         for late in (TakePermit("door", 1, 0.0), StartRun(child, None, is_awaited=True)):
             with pytest.raises(LostRun):
                 await perform(durable, late, "late", replaced)
+        present = engine_of(durable).replica
+        assert present is not None
+        with pytest.raises(LostRun):
+            await present.engine_steps.resize(Limit("door", 2), replaced)
         assert await row_counts(durable) == {}
 
 
@@ -198,20 +225,6 @@ async def test_a_step_that_is_repeated_with_its_key_has_one_effect(engine: Engin
             assert await perform(durable, step, key, ownership) == first
         assert await row_counts(durable) == {"limits": 1, "tickets": 2, "children": 1}
         assert await rows_of(durable, "SELECT holding, waiting FROM effactor_limits") == [(1, 1)]
-
-
-@simulated
-async def test_a_repeated_take_keeps_its_ticket_although_its_size_is_refused_by_now() -> None:
-    def request(key: str, size: int, process: str) -> permits.PermitRequest:
-        return permits.PermitRequest(Limit("door", size), "r", key, process, 0.0)
-
-    def scenario() -> Transaction[permits.TicketOutcome]:
-        yield from permits.take(request("repeated", 1, "crashed"))
-        yield from permits.take(request("other", 2, "next"))
-        return (yield from permits.take(request("repeated", 1, "next")))
-
-    async with process() as durable:
-        assert (await engine_of(durable).database.write(scenario)).usable_at == 0.0
 
 
 @program
@@ -266,7 +279,7 @@ async def test_a_commit_that_arrives_after_an_again_is_not_stored() -> None:
 @simulated
 async def test_a_permit_that_is_returned_twice_serves_one_ticket() -> None:
     def request(key: str) -> permits.PermitRequest:
-        return permits.PermitRequest(Limit("door", 1), "r", key, "process", 0.0)
+        return permits.PermitRequest(Limit("door", 1), "r", key, 0.0)
 
     def scenario() -> Transaction[list[str]]:
         for ticket in "abc":
@@ -367,6 +380,27 @@ async def test_after_a_downtime_a_schedule_fires_once() -> None:
         await asyncio.sleep(DAY)
         reports = await durable.runs(prefix="report/")
     assert [run.id for run in reports] == ["report/01", "report/02", "report/05"]
+
+
+@pytest.mark.search
+@simulated
+async def test_a_changed_expression_fires_at_its_next_time_and_not_for_the_past() -> None:
+    def schedule(expression: str) -> Any:
+        @program
+        def reports(after: datetime | None = None) -> Do[Again]:
+            due = yield from free_cron(expression, after=after)
+            yield from free_start(report(), id=f"report/{due:%d}")
+            return Again(reports(due))
+
+        return reports
+
+    for expression, days in (("0 3 1 * *", 19.5), ("0 3 * * *", 2)):
+        reports = schedule(expression)
+        async with process(reports, report) as durable:
+            await durable.start(reports(), id="reports")
+            await asyncio.sleep(days * DAY)
+            started = [run.id for run in await durable.runs(prefix="report/")]
+    assert started == ["report/01", "report/21", "report/22"]
 
 
 @simulated

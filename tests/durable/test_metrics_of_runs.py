@@ -241,7 +241,7 @@ async def test_the_waits_of_another_engine_in_the_same_store_do_not_count(engine
     async with engine.process(ship) as durable:
         database = engine_of(durable).database
         for ticket, time in {"a": 9.0, "b": 10.0, "c": 11.0}.items():
-            request = permits.PermitRequest(Limit("api", 1), "r", ticket, "p", time, scope)
+            request = permits.PermitRequest(Limit("api", 1), "r", ticket, time, scope)
             await database.write(partial(permits.take, request))
         assert await database.read(partial(permits.waits, 15.0, scope)) == (2, 5.0)
         assert await database.read(partial(permits.waits, 15.0)) == (0, 0.0)

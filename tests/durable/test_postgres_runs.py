@@ -217,6 +217,7 @@ async def test_an_idle_replica_reads_few_rows_however_many_runs_wait(
             yield from run_ownership.renew("idle", 10.0)
             yield from run_ownership.news("idle")
             yield from run_ownership.claim("idle", 1.0, 100)
+            yield from run_ownership.claim("idle", 1.0, 100, are_new=True)
         [[after]] = yield from execute(rows_read)
         return int(after - before)
 
@@ -225,8 +226,8 @@ async def test_an_idle_replica_reads_few_rows_however_many_runs_wait(
         database = engine_of(durable).database
         await database.write(poll)  # which makes plans for empty tables
         fill = """
-            INSERT INTO effactor_runs (id, state, wake)
-            SELECT n, 'running', 1e9 + n FROM generate_series(1, 5000) AS n;
+            INSERT INTO effactor_runs (id, state, wake, epoch)
+            SELECT n, 'running', 1e9 + n, n % 2 FROM generate_series(1, 5000) AS n;
             ANALYZE effactor_runs
         """
         postgres_server.sql(fill, url)

@@ -43,10 +43,11 @@ class SlowServer:
 
     clocks: Clocks
     renews: bool = True
+    started: float = 0
 
-    async def write(self, _make: object, **_options: bool) -> Renewal:
+    async def write(self, _make: object, **_options: bool) -> Renewal | None:
         self.clocks.set(self.clocks.monotonic + DELAY)
-        return Renewal(is_renewed=self.renews, has_orphans=False)
+        return Renewal(0, self.started, has_orphans=False) if self.renews else None
 
 
 @pytest.fixture
@@ -112,6 +113,14 @@ async def test_a_lease_stays_ended_when_its_renewal_is_confirmed_too_late(
     lease: ServerLease, clocks: Clocks
 ) -> None:
     clocks.set(LEASE - 1)
+    await renew(lease)
+    assert not lease.is_valid()
+
+
+async def test_a_lease_ends_at_once_when_another_server_has_renewed_it(
+    lease: ServerLease, server: SlowServer
+) -> None:
+    server.started = 1
     await renew(lease)
     assert not lease.is_valid()
 

@@ -93,6 +93,7 @@ def as_main(body: Program[Any, Any, Any]) -> Callable[[], Program[Any, Any, Any]
 async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGenerator[Durable]:
     """A new system that owns the runs of a file. It cancels its steps at once when it ends."""
     more.setdefault("grace_period", 0)
+    more.setdefault("service", "shop")  # the versions of a program are in several modules
     async with (
         ActorSystem("shop") as system,
         Durable(system, path, programs, actors=[Book], **more) as durable,
@@ -104,7 +105,7 @@ async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGe
 async def outsider(*programs: Any, path: Any = "shop.db") -> AsyncGenerator[Durable]:
     """A process that does not own the runs."""
     async with ActorSystem("web") as system:
-        yield Durable(system, path, programs)
+        yield Durable(system, path, programs, service="shop")
 
 
 async def life(body: Program[Any, Any, Any], seconds: float | None = None, **more: Any) -> Any:
@@ -159,7 +160,7 @@ class Engine:
     async def outsider(self, *programs: Any) -> AsyncGenerator[Durable]:
         """A process that performs nothing."""
         async with ActorSystem("web") as system:
-            yield Durable(system, self.where, programs, **self.options)
+            yield Durable(system, self.where, programs, service="shop", **self.options)
 
     async def waits(self, durable: Durable, what: str) -> None:
         """Wait until the run waits for *what*."""

@@ -289,6 +289,12 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
             LOG.warning(text, quoted(machine.run), machine.ending.reason)
 
 
+def report_repetition(run: str, step_text: str, key: str) -> None:
+    """Log that a step begins again, because no outcome of it is stored."""
+    text = "the run %s repeats the step `%s` with the same key, %s; it may have had its effect"
+    LOG.info(text, quoted(run), step_text, key)
+
+
 def report_unread(run: str, signals: Sequence[str]) -> None:
     """Warn of the signals, by their names, that an ended run has not received."""
     texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]

@@ -31,6 +31,7 @@ PERMIT_STEP: Final = "permit: "
 CHILD_VERB: Final = "run"  # the first word in the name of a step that starts a child
 BEGIN_ANEW: Final = "null"  # the body of a reserved signal whose child or ticket is gone
 CRON: Final = "cron"  # the argument of the sleep of a `free_cron`: its expression and zone
+CRON_CHANGED: Final = "cron changed"  # the `detail` of a timer that has ended such a sleep early
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _END_OF_9999: Final = 253_402_300_799  # seconds since 1970; a `datetime` cannot be later
@@ -108,6 +109,7 @@ class Reaction:
         converted: For the position of such a wait, the encoded value that its type has made of the
             signal, if that is another one.
         set_aside: For the number of each signal that did not fit the type of its wait, the reason.
+        retries: For readers: the number of each attempt that a `retry` has begun, but its first.
         patches: The names for which `free_patched` has first answered True.
         seeds: For the draws directly before a position, the seed that a restart has given them.
         has_ended: Whether the program has ended.
@@ -120,6 +122,7 @@ class Reaction:
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     converted: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    retries: list[int] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
@@ -133,6 +136,7 @@ class Reaction:
             "received": self.received,
             "converted": self.converted,
             "set_aside": self.set_aside,
+            "retries": self.retries,
             "patches": self.patches,
             "seeds": self.seeds,
             "has_ended": self.has_ended,

@@ -15,22 +15,21 @@ Invariants:
 * A limit without tickets or rests has no row. A rate whose rests have ended is deleted when another
   rate comes into use, or by `forget_idle`.
 
-The size is that of the latest process to state one. A process that states a second size while the
-first is in use has two in its code, which is an error. Rejected: the size as a part of the name,
-with which a deployment would allow the sum of both for a while.
+The size is that of the latest step to state one, or of the latest `resize`. Rejected: the size as a
+part of the name, with which a deployment would allow the sum of both for a while.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor.coordination._limit import Limit
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from effactor.coordination._limit import Limit
     from effactor_interpreters.storage.transactions import Transaction
 
 _AT_ONCE: Final = 0.0  # the `usable_at` of a permit that has not rested
@@ -47,7 +46,6 @@ class PermitRequest(NamedTuple):
         limit: As the code of the process has it.
         run: The id of the run.
         key: That of the step.
-        process: Any text that differs between processes, whose code may differ.
         now: In seconds since 1970.
         scope: Is stored before the name of the limit, and so keeps it apart from other engines'.
     """
@@ -55,7 +53,6 @@ class PermitRequest(NamedTuple):
     limit: Limit
     run: str
     key: str
-    process: str
     now: float
     scope: str = ""
 
@@ -108,12 +105,10 @@ class LimitChanges(NamedTuple):
 
     Attributes:
         usable_at: That of each ticket that was to be taken; None if it waits.
-        conflicts: For each ticket that was refused instead, the limit as it is in use.
         grants: The other tickets that were served.
     """
 
     usable_at: dict[str, float | None]
-    conflicts: dict[str, Limit]
     grants: list[Grant]
 
 
@@ -129,15 +124,6 @@ class LimitWaits(NamedTuple):
     age: float = 0.0
 
 
-@final
-class SizeConflict(Exception):
-    """The process has put the limit to use with other numbers. Nothing is stored."""
-
-    def __init__(self, in_use: Limit) -> None:
-        super().__init__(in_use)
-        self.in_use: Final = in_use
-
-
 @dataclass(slots=True)
 class _LimitRow:
     """The locked row of a limit. schema.sql explains the columns."""
@@ -145,7 +131,6 @@ class _LimitRow:
     name: str
     size: int
     per: float
-    stated_by: str
     holding: int
     waiting: int
     resting: int
@@ -155,30 +140,24 @@ class _LimitRow:
     def has_tickets(self) -> bool:
         return bool(self.holding or self.waiting)
 
-    def adopt(self, request: PermitRequest, *, has_new_tickets: bool = False) -> bool:
-        """Take over the numbers of a request; return False if its process has stated others."""
-        limit = request.limit
-        if self.size == limit.size and self.per == limit.per:
-            return True
-        is_in_use = has_new_tickets or self.has_tickets or self.rests_until > request.now
-        if is_in_use and self.stated_by == request.process:
-            return False
+    def adopt(self, limit: Limit) -> None:
         self.size = limit.size
         self.per = limit.per
-        self.stated_by = request.process
-        return True
 
 
-_ROW: Final = "name, size, per, stated_by, holding, waiting, resting, rests_until"
+_ROW: Final = "name, size, per, holding, waiting, resting, rests_until"
 # The update changes nothing. It is there to lock an existing row, and to return it.
 _LOCK_OR_CREATE: Final = f"""
-    INSERT INTO effactor_limits AS old (name, size, per, stated_by) VALUES ($1, $2, $3, $4)
+    INSERT INTO effactor_limits AS old (name, size, per) VALUES ($1, $2, $3)
     ON CONFLICT (name) DO UPDATE SET size = old.size RETURNING {_ROW}
 """  # noqa: S608 - of constants
 _LOCK: Final = f"SELECT {_ROW} FROM effactor_limits WHERE name = $1 {{FOR_UPDATE}}"  # noqa: S608
+_LOCK_IF_DIFFERENT: Final = f"""
+    SELECT {_ROW} FROM effactor_limits WHERE name = $1 AND (size <> $2 OR per <> $3) {{FOR_UPDATE}}
+"""  # noqa: S608 - of constants
 _SAVE: Final = """
-    UPDATE effactor_limits SET size = $2, per = $3, stated_by = $4, holding = $5, waiting = $6,
-        resting = $7, rests_until = $8, idle_at = $9
+    UPDATE effactor_limits SET size = $2, per = $3, holding = $4, waiting = $5, resting = $6,
+        rests_until = $7, idle_at = $8
     WHERE name = $1
 """
 _ADD_TICKET: Final = """
@@ -229,20 +208,13 @@ def change(
     row = yield from _locked(first)
     is_new = not row.has_tickets and not row.resting
     for returned in returns:
-        row.adopt(returned.request)  # only a take reports a conflict: a permit must come back
+        row.adopt(returned.request.limit)
     was_used = {returned.ticket: returned.was_used for returned in returns}
     yield from _remove(row, was_used, first.now)
 
-    accepted: list[PermitRequest] = []
-    conflicts: dict[str, Limit] = {}
     for request in takes:
-        fits = row.adopt(request, has_new_tickets=bool(accepted))
-        # A repeated step keeps its ticket: after a refusal, nobody would return that.
-        if fits or (yield from execute(_FIND_TICKET, request.key)):
-            accepted.append(request)
-        else:
-            conflicts[request.key] = Limit(request.limit.name, row.size, per=row.per)
-    usable_at = yield from _add(row, accepted)
+        row.adopt(request.limit)
+    usable_at = yield from _add(row, takes)
 
     others: list[Grant] = []
     for grant in (yield from _serve_and_save(row, first.key)):
@@ -253,18 +225,12 @@ def change(
     # Each new rate deletes some idle ones, so that rates with ids in their names do not pile up.
     if is_new and row.per:
         yield from forget_idle(first.now, _FORGOTTEN_FOR_EACH_NEW_RATE)
-    return LimitChanges(usable_at, conflicts, others)
+    return LimitChanges(usable_at, others)
 
 
 def take(request: PermitRequest) -> Transaction[TicketOutcome]:
-    """Put the key of one step into the line as a ticket, and serve the line.
-
-    Raises:
-        SizeConflict: If the process has stated other numbers for the limit.
-    """
+    """Put the key of one step into the line as a ticket, and serve the line."""
     changes = yield from change([request], [])
-    if changes.conflicts:
-        raise SizeConflict(changes.conflicts[request.key])
     return TicketOutcome(changes.usable_at[request.key], changes.grants)
 
 
@@ -272,6 +238,16 @@ def give_back(request: PermitRequest, ticket: str, *, was_used: bool) -> Transac
     """Take one ticket out of the line, or its permit back, and serve the line."""
     changes = yield from change([], [PermitReturn(request, ticket, was_used)])
     return changes.grants
+
+
+def resize(limit: Limit, scope: str = "") -> Transaction[list[Grant]]:
+    """Give a limit that is in use the numbers of this code, and serve its line if they are new."""
+    name = scope + limit.name
+    for columns in (yield from execute(_LOCK_IF_DIFFERENT, name, limit.size, limit.per)):
+        row = _LimitRow(*columns)
+        row.adopt(limit)
+        return (yield from _serve_and_save(row, name))
+    return []
 
 
 def give_back_all(run: str, now: float) -> Transaction[list[Grant]]:
@@ -334,13 +310,12 @@ def forget_idle(now: float, most: int = _PRUNED_AT_ONCE) -> Transaction[int]:
 
 def _locked(request: PermitRequest) -> Transaction[_LimitRow]:
     limit = request.limit
-    [columns] = yield from execute(
-        _LOCK_OR_CREATE, request.scope + limit.name, limit.size, limit.per, request.process
-    )
+    name = request.scope + limit.name
+    [columns] = yield from execute(_LOCK_OR_CREATE, name, limit.size, limit.per)
     return _LimitRow(*columns)
 
 
-def _add(row: _LimitRow, requests: list[PermitRequest]) -> Transaction[dict[str, float | None]]:
+def _add(row: _LimitRow, requests: Sequence[PermitRequest]) -> Transaction[dict[str, float | None]]:
     """Add tickets, unless they exist; return the `usable_at` of each."""
     # Nobody overtakes the line: while tickets wait, `_serve` gives out the permits.
     free = 0 if row.waiting else row.size - row.holding - row.resting
@@ -388,7 +363,7 @@ def _serve_and_save(row: _LimitRow, key: str) -> Transaction[list[Grant]]:
         return grants
     idle_at = None if row.has_tickets else row.rests_until
     counts = (row.holding, row.waiting, row.resting, row.rests_until)
-    yield from execute(_SAVE, row.name, row.size, row.per, row.stated_by, *counts, idle_at)
+    yield from execute(_SAVE, row.name, row.size, row.per, *counts, idle_at)
     return grants
 
 

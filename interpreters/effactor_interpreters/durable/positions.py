@@ -57,6 +57,9 @@ class BranchOwner(Protocol):
     def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
 
+    def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that a fork was interrupted before its first turn."""
 
@@ -123,6 +126,10 @@ class NumberedBranch:
     def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
         self._owner.timed_out(error, timer)
+
+    def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
+        self._owner.retried(program, attempt)
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that this fork was interrupted before its first turn."""

@@ -8,6 +8,7 @@ Invariant: a tell that has begun cannot be interrupted, because under `run_free`
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import Reversible
 from contextlib import suppress
@@ -22,13 +23,17 @@ from effactor import programs as operations
 from effactor._quoting import class_of, quoted
 from effactor.actors._ref import Tell
 from effactor.errors import NoInterpreter, Unencodable
+from effactor.programs._cron import OtherCron
 from effactor.programs._names import name_of
+from effactor.programs._operation import Operation
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
+from effactor.programs._structure import is_program
 from effactor.streams import _sources as sources
 from effactor_interpreters.durable import positions
 from effactor_interpreters.durable.events import (
     CRON,
+    CRON_CHANGED,
     EXIT_SIGNAL,
     JournalEntry,
     JournalEvent,
@@ -374,16 +379,20 @@ class Requests:
             entry = self._numbered(branch, "sleep", "sleep", text=request.describe())
             if sleep.cron:
                 entry = entry._replace(arguments={CRON: sleep.cron})
-        position = self._recorder.begin(entry).position
-        due = self._run.event.at + sleep.seconds
+        stored = self._recorder.begin(entry)
+        position = stored.position
+        stored_cron = (stored.arguments or {}).get(CRON, "")
+        is_outdated = bool(sleep.cron) and sleep.cron != stored_cron
+        due = self._run.event.at + (0.0 if is_outdated else sleep.seconds)
         timer = RunTimer(
             key=position,
             position=position,
             seconds=sleep.seconds,
             due=due,
             is_timeout=False,
-            fire=request.answer,
+            fire=partial(self._end_cron, request, stored_cron) if sleep.cron else request.answer,
             timers=self.timers,
+            is_outdated=is_outdated,
         )
         self.timers.add(timer)
 
@@ -393,6 +402,14 @@ class Requests:
 
         request.began = timer.text, self._run.event.at
         request.on_cancel = cancel
+
+    def _end_cron(self, request: Request, stored_cron: str) -> None:
+        if self._run.event.detail == CRON_CHANGED:
+            request.answer(OtherCron(stored_cron, has_fired=False))
+        elif stored_cron in {request.operation.cron, ""}:
+            request.answer()
+        else:
+            request.answer(OtherCron(stored_cron, has_fired=True))
 
     def _begin_users_wait(self, request: Request, branch: NumberedBranch) -> None:
         try:
@@ -458,6 +475,13 @@ class Requests:
         """Learn of the error of a timeout that has fired."""
         self._run.timed_out(error, cast("RunTimer", timer).fired_at)
 
+    def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
+        """Log and mark that a `retry` begins another attempt."""
+        self._recorder.found.retries.append(attempt)
+        if not self._run.is_quiet() and LOG.isEnabledFor(logging.INFO):
+            text = "the run %s begins attempt %d of a retry of `%s`"
+            LOG.info(text, quoted(self._run.run), attempt, text_of_program(program))
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Warn of a fork that was interrupted before its first turn."""
         if not self._run.is_quiet():
@@ -468,6 +492,15 @@ class Requests:
 def derived(seed: str, purpose: str) -> bytes:
     """Return 16 bytes that depend only on a seed and their *purpose*."""
     return blake2b(f"{seed}/{purpose}".encode(), digest_size=_DRAW_BITS // 8).digest()
+
+
+def text_of_program(program: Program[Any, Any, Any]) -> str:
+    """Name a program by its innermost operation or do-block."""
+    while is_program(source := getattr(program, "source", None)):
+        program = source
+    if isinstance(program, Operation):
+        return program.describe()
+    return name_of(program)
 
 
 def _reads_known_items(wait: Any) -> bool:

@@ -86,7 +86,7 @@ class _TakenTicket:
         """Wait until it has a permit whose rest has ended, and run the program."""
         if self._ticket.usable_at is not None:
             return self._use_from(self._ticket.usable_at)
-        signal = ReservedSignal(permit_signal(self._limit.name, self._ticket.id))
+        signal = ReservedSignal(permit_signal(self._limit.name, self._ticket.id), self._limit)
         return signal.bind(self._use_from)
 
     def _use_from(self, usable_at: float | None) -> AnyProgram:

@@ -31,9 +31,9 @@ the line in order while fewer than `size` tickets hold a permit.
   outcome that has the permit, or comes after the ticket has left the line.
 * `usable_at` is in seconds since 1970: the end of the permit's rest, or 0.0. The holder sleeps
   until then.
-* If this process has put the limit to use with another `size` or `per`, the outcome is
-  `died(values, two_sizes(...))`. If another process has, it is a deployment, and the new numbers
-  count. So a step's identity has the name of its limit, but not the numbers.
+* The latest `size` and `per` count. So a step's identity has the name of its limit, but not the
+  numbers. A run that waits in line performs no step, so after its replay the engine resizes the
+  `awaited_limits`.
 
 `ReturnPermit`. Take the ticket out of the line, or its permit back, and serve the line. An unknown
 ticket is no error. If the permit `was_used`, it rests for `per` seconds from now; otherwise it
@@ -71,7 +71,7 @@ from effactor_interpreters.durable.traces import trace_of_child
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from effactor.programs._program import Block
     from effactor_interpreters.durable.programs import ProgramCall, Programs
@@ -249,13 +249,20 @@ def ticket_in(outcome: str) -> Ticket:
 @final
 @structure.slotted
 class ReservedSignal(InternalOperation[Any]):
-    """Wait for the reserved signal of this *name*."""
+    """Wait for the reserved signal of this *name*, which may bring the permit of a *limit*."""
 
     name: str
+    limit: Limit | None = None
 
     @override
     def describe(self) -> str:
         return signal_text(self.name)
+
+
+def awaited_limits(open_operations: Iterable[object]) -> list[Limit]:
+    """List the limits in whose lines a run waits, with the numbers of the current code."""
+    waits = (each for each in open_operations if isinstance(each, ReservedSignal))
+    return list(dict.fromkeys(wait.limit for wait in waits if wait.limit is not None))
 
 
 def exit_signal(child: str) -> str:

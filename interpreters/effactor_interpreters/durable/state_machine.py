@@ -34,14 +34,13 @@ from effactor import programs as operations
 from effactor._quoting import error_text, quoted
 from effactor.errors import AskLost, AskTimeout, RunCancelled, RunStuck, Undecodable, Unencodable
 from effactor.programs._exits import Died, Interrupted, Succeeded
-from effactor.programs._names import name_of
-from effactor.programs._operation import Operation
 from effactor.programs._runs import ReportProgress
 from effactor.programs._scopes import PROGRAM_BODY, current_scope
 from effactor.programs._signals import is_reserved
-from effactor.programs._structure import is_program, on_build
+from effactor.programs._structure import on_build
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
+    CRON_CHANGED,
     EXIT_SIGNAL,
     FAILED,
     PARTLY_DONE,
@@ -55,7 +54,7 @@ from effactor_interpreters.durable.events import (
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.performer import LOG, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.requests import Requests, derived
+from effactor_interpreters.durable.requests import Requests, derived, text_of_program
 from effactor_interpreters.durable.restarts import FailureOrigins
 from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
@@ -72,7 +71,6 @@ if TYPE_CHECKING:
     from effactor.coordination._handle import CoordinationHandle
     from effactor.errors import Timeout
     from effactor.programs._exits import Exit
-    from effactor.programs._program import Program
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import EventKind
     from effactor_interpreters.durable.performer import StepOutcome
@@ -253,6 +251,8 @@ class Machine:
             rank = to_json(self.timers.rank_of(timer))
             what = f"timeout of {timer.seconds:g} s"
             self._feed_new(at, "timeout", timer.position, what, detail=rank)
+        elif timer.is_outdated:
+            self._feed_new(at, "timer", timer.position, "new cron expression", detail=CRON_CHANGED)
         else:
             self._feed_new(at, "timer", timer.position, timer.text)
 
@@ -396,9 +396,10 @@ class Machine:
     def _check_reaction(self) -> None:
         discard = self._discards.first_discard()
         if discard is not None:
+            text = text_of_program(discard.program)
             self.refuse(
                 f"line {discard.line} of {discard.file} builds the program "
-                f'`{_text_of(discard.program)}`, and does not run it; write "yield from" before it'
+                f'`{text}`, and does not run it; write "yield from" before it'
             )
         if self._problem is not None:
             return
@@ -585,12 +586,3 @@ class Machine:
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
     return type(event.at) is float and type(event.body) is str and type(event.reaction) is str
-
-
-def _text_of(program: Program[Any, Any, Any]) -> str:
-    """Name a program by its innermost operation or do-block."""
-    while is_program(source := getattr(program, "source", None)):
-        program = source
-    if isinstance(program, Operation):
-        return program.describe()
-    return name_of(program)

@@ -1,7 +1,8 @@
 """`RunTimers`: the open sleeps, pauses and timeouts of one run.
 
 Lengths are not stored. An open timer has the length in the current code, counted from the event at
-which it began. One that has fired stays fired.
+which it began. One that has fired stays fired. The sleep of a `free_cron` whose expression has
+changed is due at once, and the program then sleeps anew: the new times must not lie in the past.
 
 Rejected: stored due times. A `timeout(1)` that is moved from a step to the whole program, as
 `timeout(500)`, would inherit the one second, and fail the run.
@@ -33,6 +34,7 @@ class RunTimer:
         is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
         fire: Lets the program continue.
         timers: The timers of its run.
+        is_outdated: Whether it is the sleep of a `free_cron` that other code has begun.
         fired_at: The number of its event, once it has fired.
     """
 
@@ -43,6 +45,7 @@ class RunTimer:
     is_timeout: bool
     fire: Callable[[], None]
     timers: RunTimers
+    is_outdated: bool = False
     fired_at: int = 0
 
     @property

@@ -37,6 +37,9 @@ class DurableBranch(Protocol):
     def timed_out(self, error: Timeout, timer: TimerHandle) -> None:
         """Learn of the error of a timeout that has fired."""
 
+    def retried(self, program: AnyProgram, attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
+
     def never_started(self, program: AnyProgram) -> None:
         """Learn that this fork was interrupted before its first turn."""
 

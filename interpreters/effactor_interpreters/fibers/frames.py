@@ -146,6 +146,12 @@ def _bracket(fiber: Fiber, node: Bracket[Any], frames: Frame) -> tuple[Any, Fram
     return node.acquire, (ACQUIRE, node, frames)
 
 
+def _retry_attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any, Frame]:
+    if node.number > 1 and fiber.branch is not None:
+        fiber.branch.retried(node.source, node.number)
+    return node.source, (RETRY, node.function, frames)
+
+
 def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any, Frame]:
     scope = Scope(fiber.scope, fiber.spawn_scope)
     fiber.scope = scope
@@ -162,7 +168,7 @@ ENTRIES: Entries = {
     Retry: lambda _fiber, node, frames: (expand_retry(node), frames),
     Repeat: lambda _fiber, node, frames: (expand_repeat(node), frames),
     Delayed: lambda _fiber, node, frames: (expand_delayed(node), frames),
-    RetryAttempt: lambda _fiber, node, frames: (node.source, (RETRY, node.function, frames)),
+    RetryAttempt: _retry_attempt,
     Catch: lambda _fiber, node, frames: (node.source, (CATCH, node, frames)),
     Attempt: lambda _fiber, node, frames: (node.source, (ATTEMPT, None, frames)),
     ExitOf: lambda _fiber, node, frames: (node.source, (EXIT, None, frames)),

@@ -2,6 +2,7 @@
 
 A rate is a semaphore of one permit, whose holder sleeps until it may start, and a list of the
 latest starts. So the waiters keep their order, and one that is interrupted uses up nothing.
+The numbers of a limit are those of its latest user, as in durable runs.
 
 Invariant: a limit is forgotten when nobody uses it and its last start has stopped counting. That is
 done at the next use of any limit, because a timer would keep a simulation going.
@@ -14,8 +15,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, final
 
-from effactor.coordination._limit import two_sizes
-from effactor.coordination._semaphore import Semaphore
+from effactor.coordination._semaphore import Semaphore, SemaphoreRelease
 from effactor.programs._program import Pure
 from effactor.programs._resources import Bracket
 from effactor.programs._time_random_log import Sleep
@@ -39,6 +39,10 @@ class _UsedLimit:
     semaphore: Semaphore
     users: int = 0  # that hold a permit, or wait for one
     rests: deque[float] = field(default_factory=deque[float])  # when each start stops counting
+
+
+def _permits_of(limit: Limit) -> int:
+    return 1 if limit.per else limit.size
 
 
 class _IdleLimit(NamedTuple):
@@ -67,39 +71,42 @@ class Limits:
             return used.semaphore.with_permit(Pure(used).bind(wait_for_turn))
 
         def wait_for_turn(used: _UsedLimit) -> AnyProgram:
-            is_full = len(used.rests) >= limit.size
+            size = used.limit.size
+            is_full = len(used.rests) >= size
             # After `size` starts, the next must wait until the oldest stops counting.
-            seconds = used.rests[0] - clock() if is_full else 0
+            seconds = used.rests[-size] - clock() if is_full else 0
             wait: AnyProgram = Sleep(seconds) if seconds > 0 else Pure(None)
             return wait.map(lambda _: count_start(used))
 
         def count_start(used: _UsedLimit) -> None:
-            used.rests.append(clock() + limit.per)
-            if len(used.rests) > limit.size:
+            used.rests.append(clock() + used.limit.per)
+            while len(used.rests) > used.limit.size:
                 used.rests.popleft()
 
         def leave(used: _UsedLimit) -> AnyProgram:
             self._leave(used)
             return Pure(None)
 
-        # In a `map`, so that the limit is entered when the program runs, and not when it is built.
-        enter = Pure(limit).map(lambda _: self._enter(limit, clock))
+        # In a `bind`, so that the limit is entered when the program runs, and not when it is built.
+        enter = Pure(limit).bind(lambda _: self._enter(limit, clock))
         held: Bracket[Any] = Bracket(enter, use, leave)
         # A rate counts starts, so its permit is returned before the program runs.
         return held.then(program) if limit.per else held
 
-    def _enter(self, limit: Limit, clock: Callable[[], float]) -> _UsedLimit:
+    def _enter(self, limit: Limit, clock: Callable[[], float]) -> AnyProgram:
         if self._idle:
             self._forget_idle(clock())
         used = self._used.get(limit.name)
         if used is None:
-            permits = 1 if limit.per else limit.size
-            used = _UsedLimit(limit, _LimitSemaphore(permits, name=limit.name))
+            used = _UsedLimit(limit, _LimitSemaphore(_permits_of(limit), name=limit.name))
             self._used[limit.name] = used
-        elif used.limit != limit:
-            raise two_sizes(limit, used.limit)
         used.users += 1
-        return used
+        growth = _permits_of(limit) - _permits_of(used.limit)
+        used.limit = limit
+        if not growth:
+            return Pure(used)
+        # If the limit has shrunk, the semaphore has fewer than no permits until holders leave.
+        return SemaphoreRelease(used.semaphore, growth).then(Pure(used))
 
     def _leave(self, used: _UsedLimit) -> None:
         used.users -= 1

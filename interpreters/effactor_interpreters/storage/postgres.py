@@ -6,6 +6,7 @@ Invariants:
   sees to that between two statements. Inside of one it has no such timeout, and asyncpg waits there
   whenever it prepares a statement. So each process also ends the stalled transactions of others.
 * A transaction is repeated only if it has stored nothing, or if its caller allows that.
+* The renewals of leases and the hints have a connection each, beside the `pool_size` of all else.
 * A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and `close` hardly at all.
 * Only asyncpg gets the URL. Texts have its host and database, which a strict pattern has found: a
   URL in which a part of the password could pass for one of these is refused without being shown.
@@ -33,7 +34,11 @@ from effactor_interpreters.storage.database import (
     schema_statements,
 )
 from effactor_interpreters.storage.postgres_hints import NotifyHints
-from effactor_interpreters.storage.postgres_pool import ConnectionPool, without_reset
+from effactor_interpreters.storage.postgres_pool import (
+    TOO_MANY_CONNECTIONS,
+    ConnectionPool,
+    without_reset,
+)
 from effactor_interpreters.storage.transactions import execute, for_postgres, lock
 
 if TYPE_CHECKING:
@@ -47,8 +52,7 @@ A = TypeVar("A")
 STATEMENT_TIMEOUT: Final = 10.0
 """Seconds for one statement, and for the attempts to begin a transaction."""
 _RETRY_PAUSE: Final = 0.1  # seconds
-_MAX_CONNECTIONS: Final = 10
-_URGENT_CONNECTIONS: Final = 2  # one listens for hints, and one renews the lease
+_DEFAULT_POOL_SIZE: Final = 10
 _PREPARED_STATEMENTS: Final = 200  # for each connection
 # Seconds. A plan for a small table reads all of it. A new plan sees that the table has grown, also
 # before the next ANALYZE.
@@ -58,7 +62,8 @@ _URL: Final = re.compile(
     r"((?:[\w.%,-]|\[[\w:.%]+\]|:\d+(?![^,/?]))*(?:/[\w.%-]*)?)"  # hosts and database
     r"(?:\?(?:[\w.]+=[^@#&=]*(?:&|\Z))*)?"  # options
 )
-_OUR_OPTION: Final = "prepared_statements"
+_PREPARED_OPTION: Final = "prepared_statements"
+_POOL_SIZE_OPTION: Final = "pool_size"
 
 # A file has its format in its header. The identity tells whether two connections use these tables.
 _FORMAT_TABLE: Final = "CREATE TABLE effactor_format (format bigint, identity text)"
@@ -80,7 +85,7 @@ _END_STALLED: Final = r"""
 _CHECKS_PER_IDLE_TIMEOUT: Final = 2
 
 _NO_SQLSTATE: Final = ""  # the error is of the network, not of the server
-_POOLER_ADVICE: Final = f"; behind a pooler, add {_OUR_OPTION}=off to the options in the URL"
+_POOLER_ADVICE: Final = f"; behind a pooler, add {_PREPARED_OPTION}=off to the options in the URL"
 _ADVICE: Final = {
     _NO_SQLSTATE: "; check the server, and the host, port and options in the URL",
     "25006": "; name the primary in the URL, or all hosts and target_session_attrs=read-write",
@@ -91,6 +96,10 @@ _ADVICE: Final = {
     "42501": "; grant the user CREATE on the schema, or all rights on the tables effactor_*",
     "42P05": _POOLER_ADVICE,
     "53100": "; free some space on the disk of the server",
+    TOO_MANY_CONNECTIONS: (
+        f"; a replica needs 2 connections and its pool of up to {_DEFAULT_POOL_SIZE}, so allow "
+        f"more, or set {_POOL_SIZE_OPTION}= in the URL of each process"
+    ),
 }
 # The beginnings of SQLSTATEs. With these the connection has ended: network, shutdown, idle timeout.
 _CONNECTION_ENDED: Final = ("08", "57P", "25P03")
@@ -110,25 +119,33 @@ def name_of(where: str, url: str, argument: str = "store") -> str:
 
 
 class _Settings(NamedTuple):
-    """A URL for asyncpg, and the option in it that is ours."""
+    """A URL for asyncpg, and the options in it that are ours."""
 
     url: str
     prepares: bool
+    pool_size: int
 
 
 def _settings_of(where: str, url: str) -> _Settings:
     address, _, query = url.partition("?")
     options: list[str] = []
     prepares = True
+    pool_size = _DEFAULT_POOL_SIZE
     for option in filter(None, query.split("&")):
         name, _, value = option.partition("=")
-        if name != _OUR_OPTION:
-            options.append(option)
-        elif value in {"on", "off"}:
+        if name == _PREPARED_OPTION:
+            if value not in {"on", "off"}:
+                raise ValueError(f"{where}: {_PREPARED_OPTION} in the URL must be on or off")
             prepares = value == "on"
+        elif name == _POOL_SIZE_OPTION:
+            if not re.fullmatch(r"[1-9][0-9]{0,3}", value):
+                raise ValueError(
+                    f"{where}: {_POOL_SIZE_OPTION} in the URL must be a number from 1 to 9999"
+                )
+            pool_size = int(value)
         else:
-            raise ValueError(f"{where}: {_OUR_OPTION} in the URL must be on or off")
-    return _Settings(f"{address}?{'&'.join(options)}".removesuffix("?"), prepares)
+            options.append(option)
+    return _Settings(f"{address}?{'&'.join(options)}".removesuffix("?"), prepares, pool_size)
 
 
 class _DriverError(Exception):
@@ -147,6 +164,7 @@ class _DriverError(Exception):
         has_ended = is_of_network or sqlstate.startswith(_CONNECTION_ENDED)
         self.is_passing: bool = has_ended or sqlstate.startswith(_PASSING)
         self.spoils_others: bool = has_ended or sqlstate == "25006"  # as after a failover
+        self.has_no_connection: bool = sqlstate == TOO_MANY_CONNECTIONS
         self.may_be_committed: bool = is_commit and has_ended
         if isinstance(error, TimeoutError):
             self.reason: str = (
@@ -180,9 +198,12 @@ class PostgresDatabase:
             statement_cache_size=cache_size,
             max_cached_statement_lifetime=_PLAN_LIFETIME,
         )
-        self._pool = ConnectionPool(create_pool, _MAX_CONNECTIONS)
-        self._urgent_pool = ConnectionPool(create_pool, _URGENT_CONNECTIONS)
-        self._notify_hints = NotifyHints(self, self._urgent_pool)
+        # A connection that was closed for being idle might not be had again.
+        create_reserved = partial(create_pool, max_inactive_connection_lifetime=0)
+        self._pool = ConnectionPool(create_pool, settings.pool_size)
+        self._urgent_pool = ConnectionPool(create_reserved, 1)
+        self._hint_pool = ConnectionPool(create_reserved, 1)
+        self._notify_hints = NotifyHints(self, self._hint_pool)
         self.hints: Hints = self._notify_hints
         self._identity: str | None = None  # of the tables, once they have been checked
         self._stalls_checked = -math.inf  # on the monotonic clock
@@ -191,7 +212,14 @@ class PostgresDatabase:
         """Connect, create the tables if they are missing, and check their format."""
         self._pool.open()
         self._urgent_pool.open()
+        self._hint_pool.open()
         await self._check_tables()
+
+    async def open_reserved_connections(self) -> None:
+        """Connect for the renewals and the hints, before steps can use up what the server has."""
+        for pool in (self._urgent_pool, self._hint_pool):
+            if not pool.is_in_use:
+                await self._transact(partial(execute, "SELECT 1"), is_repeatable=True, pool=pool)
 
     async def close(self) -> None:
         """Close the connections. Later transactions keep none open."""
@@ -200,6 +228,7 @@ class PostgresDatabase:
         finally:
             self._pool.close()
             self._urgent_pool.close()
+            self._hint_pool.close()
 
     # ------------------------------------------------------------ the tables
 
@@ -243,8 +272,13 @@ class PostgresDatabase:
         """Run a transaction; see `Database.write`."""
         if self._identity is None:
             await self._check_tables()
+        pool = self._urgent_pool if is_urgent else self._pool
         return await self._transact(
-            make, begins=not is_one_statement, is_repeatable=is_repeatable, is_urgent=is_urgent
+            make,
+            begins=not is_one_statement,
+            is_repeatable=is_repeatable,
+            pool=pool,
+            may_share=is_urgent,
         )
 
     async def write_within(self, connection: AsyncpgConnection, transaction: Transaction[A]) -> A:
@@ -280,10 +314,11 @@ class PostgresDatabase:
         *,
         begins: bool = False,
         is_repeatable: bool,
-        is_urgent: bool = False,
+        pool: ConnectionPool | None = None,
+        may_share: bool = False,
     ) -> A:
         """Run a transaction; repeat it while a server that has answered before is away."""
-        pool = self._urgent_pool if is_urgent else self._pool
+        pool = pool or self._pool
         clock = asyncio.get_running_loop().time
         deadline = clock() + STATEMENT_TIMEOUT
         may_be_committed = False
@@ -296,6 +331,9 @@ class PostgresDatabase:
                 may_be_committed = may_be_committed or error.may_be_committed
                 if error.spoils_others:
                     await pool.expire()
+                if error.has_no_connection and may_share:
+                    # Its own connection was cut, and steps have taken the free place.
+                    pool = self._pool
             if not may_repeat or self._identity is None or clock() >= deadline:
                 break
             await asyncio.sleep(_RETRY_PAUSE)

@@ -9,6 +9,7 @@ Invariants:
 * Borrowers are served in order, and wait for as long as the server answers those before them. The
   pool of asyncpg lets a newcomer overtake, and its timeout would take a long line for a lost
   server. All connections would then be replaced, which makes the line longer.
+* A borrower that the server refuses does not leave idle connections unused for ever.
 * A forked child makes its own connections, and leaves those of its parent alone.
 """
 
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Row
 
+TOO_MANY_CONNECTIONS: Final = "53300"
+"""The SQLSTATE with which a server refuses one more connection."""
 _CLOSE_TIMEOUT: Final = 10.0  # seconds to close a connection that has expired
 
 
@@ -141,6 +144,11 @@ class ConnectionPool:
         self._is_closed = False
         watch_forks(self)
 
+    @property
+    def is_in_use(self) -> bool:
+        """Whether a connection is borrowed, or somebody waits for one."""
+        return self._borrowers > 0
+
     async def acquire(self, timeout: float) -> AsyncpgConnection:
         """Borrow a connection. Give it back with `release` or `cut`.
 
@@ -158,8 +166,12 @@ class ConnectionPool:
         self._borrowers += 1
         try:
             return await _acquire_in_turn(self._pool, self._line, timeout)
-        except BaseException:
+        except BaseException as error:
             self._borrower_left()
+            if getattr(error, "sqlstate", None) == TOO_MANY_CONNECTIONS and not self._borrowers:
+                # asyncpg would try to connect again for each borrower that comes alone, and never
+                # lend the idle connections, which are what the server counts.
+                self._terminate()
             raise
 
     async def release(self, connection: AsyncpgConnection) -> None:

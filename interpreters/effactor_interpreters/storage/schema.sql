@@ -3,6 +3,12 @@
 
 -- ---------------------------------------------------------------- durable runs
 
+-- Whose runs these are. It has at most one row; see durable/sql/service_name.py.
+CREATE TABLE IF NOT EXISTS effactor_service (
+    id bigint PRIMARY KEY,  -- always 0
+    name text NOT NULL
+);
+
 -- The processes that perform runs. durable/sql/run_ownership.py explains the protocol.
 CREATE TABLE IF NOT EXISTS effactor_replicas (
     name text PRIMARY KEY,
@@ -30,8 +36,11 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     inbox_count bigint DEFAULT 0,  -- how many items were ever put into its inbox
     inbox_read bigint DEFAULT 0  -- how many of them its owner knows
 );
+-- A run with neither an owner nor an epoch has never had an owner, and so has not begun.
 CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL;
+    WHERE owner IS NULL AND wake IS NOT NULL AND epoch > 0;
+CREATE INDEX IF NOT EXISTS effactor_runs_new ON effactor_runs (wake)
+    WHERE owner IS NULL AND wake IS NOT NULL AND epoch = 0;
 CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);
@@ -53,6 +62,18 @@ CREATE TABLE IF NOT EXISTS effactor_events (
     -- so that a step is one statement.
     waits text,
     PRIMARY KEY (run, n)
+) {WITHOUT_ROWID};
+
+-- Takeovers and repeated steps, for readers only. durable/sql/marks.py explains the columns.
+CREATE TABLE IF NOT EXISTS effactor_marks (
+    run text {BYTEWISE},
+    epoch bigint,  -- of the owner that has stored it
+    position text {BYTEWISE},
+    n bigint,
+    at float8,
+    kind text,
+    what text,
+    PRIMARY KEY (run, epoch, position)
 ) {WITHOUT_ROWID};
 
 -- Signals and cancellations that were sent to a run, and are not among its events yet.
@@ -105,7 +126,6 @@ CREATE TABLE IF NOT EXISTS effactor_limits (
     name text {BYTEWISE} PRIMARY KEY,
     size bigint,
     per float8,
-    stated_by text,  -- the process from whose code these two are
     holding bigint DEFAULT 0,  -- how many of its tickets hold a permit
     waiting bigint DEFAULT 0,  -- how many do not
     resting bigint DEFAULT 0,  -- how many rests it has

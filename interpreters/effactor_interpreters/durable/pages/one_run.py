@@ -15,7 +15,7 @@ from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
 from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import signal_text
-from effactor_interpreters.durable.sql import statuses
+from effactor_interpreters.durable.sql import marks, statuses
 from effactor_interpreters.durable.sql.journal import UNREAD
 from effactor_interpreters.storage import checkpoints
 
@@ -233,9 +233,10 @@ async def read_run(
     events = [JournalEvent(*row) for row in event_rows]
     waits = open_waits(record.waits) if last == record.last_number else []
 
+    run_marks = await database.read(partial(marks.read, run, first, last))
     rows: list[TimelineRow] = []
     for depth in _SEARCH_DEPTHS:
-        builder = timeline.TimelineBuilder(position)
+        builder = timeline.TimelineBuilder(position, run_marks)
         await _learn_earlier_events(database, run, first, depth, builder)
         rows = builder.rows(events, waits, now)
         if not builder.lacks_beginnings:

@@ -19,6 +19,7 @@ from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
     CHILD_VERB,
     CRON,
+    CRON_CHANGED,
     EXIT_SIGNAL,
     PERMIT_SIGNAL,
     PERMIT_STEP,
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from effactor_interpreters.durable.events import JournalEvent, RunWait
+    from effactor_interpreters.durable.sql.marks import Mark
 
 _SHADED_FROM: Final = 2.0  # seconds in which nothing begins or ends
 _GAP_UNIT: Final = 0.02  # a gap between two moments is as wide as log(1 + seconds / this)
@@ -40,6 +42,7 @@ _THINNEST_BAR: Final = 0.8  # percent
 _FOLDED_FROM: Final = 4  # equal rounds
 _LONGEST_ROUND: Final = 8  # rows
 _LISTED_LOSERS: Final = 20  # of the steps and waits that one event has cancelled
+_LISTED_RETRIES: Final = 20  # of the attempts that one event has begun
 
 # Only the receiver in the name of such a step may contain spaces.
 _SENDING_STEP: Final = re.compile(r"(?P<verb>ask|tell) (?P<receiver>/.+) (?P<message>\S+)")
@@ -118,8 +121,11 @@ class TimelineBuilder:
         lacks_beginnings: Whether a row has begun at an event that it was not told of.
     """
 
-    def __init__(self, different_position: str) -> None:
+    def __init__(self, different_position: str, marks: Iterable[Mark] = ()) -> None:
         """*different_position* is where the code no longer fits the run, if anywhere."""
+        self._marks: dict[int, list[Mark]] = {}  # by the number of the next event
+        for mark in marks:
+            self._marks.setdefault(mark.number, []).append(mark)
         self.lacks_beginnings: bool = False
         self._different_position = different_position
         self._beginnings: dict[str, _Beginning] = {}
@@ -179,6 +185,12 @@ class TimelineBuilder:
                 loser.note = "cancelled before its end"
                 self._rows.append(loser)
         self._note_deliveries(event, reaction)
+        for attempt in reaction.retries[:_LISTED_RETRIES]:
+            note = f"attempt {attempt}"
+            self._rows.append(TimelineRow("retry", "", event.at, event.at, note=note))
+        for mark in self._marks.get(event.number + 1, ()):
+            note = mark.explanation
+            self._rows.append(TimelineRow(mark.kind, mark.what, mark.at, mark.at, note=note))
 
     def _row_of_event(self, event: JournalEvent) -> TimelineRow | None:
         match event.kind:
@@ -187,6 +199,8 @@ class TimelineBuilder:
             case "timer":
                 row = self._begun_row(event.key, "timer", event.at)
                 row.kind = "timer"
+                if event.detail == CRON_CHANGED:
+                    row.note = "replaced by a new expression"
                 return row
             case "timeout":
                 seconds = TimeoutRank(*json.loads(event.detail)).seconds

@@ -12,6 +12,8 @@ The modules with SQL have transactions, and do no I/O:
 - `inbox`: any process sends signals and cancellations.
 - `commands`: any process creates, restarts, abandons and prunes runs.
 - `children`: runs start runs, and get their exits.
+- `marks`: the owner notes takeovers and repeated steps for readers.
+- `service_name`: the tables belong to one service.
 - `statuses`: any process reads what runs do.
 
 The others run them:
@@ -20,5 +22,6 @@ The others run them:
   `replica_leases`.
 - For as long as it holds one, a `replica` claims runs, and gives each a `driver`.
 - `engine_steps` performs the steps of child runs and limits.
+- `step_turns` keeps steps that block from starving the event loop.
 - `probation` finds the run that kills its process, and `polling` waits between two polls.
 """

@@ -6,6 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.engine import StartedRun, not_failed
+from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import lock_run
 from effactor_interpreters.durable.sql.journal import (
     RunEnd,
@@ -139,6 +140,7 @@ def prune_some(before: float) -> Transaction[int]:
     if runs:
         yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
         yield from checkpoints.delete_of_runs(runs)
+        yield from marks.delete_of_runs(runs)
         yield from execute("DELETE FROM effactor_signal_keys WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE child {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE parent {IN $1}", runs)

@@ -29,18 +29,22 @@ from effactor.errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.engine import (
     check_open_steps,
     report_failure,
+    report_repetition,
     report_unread,
     take_turns,
 )
-from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.durable.events import Reaction
+from effactor_interpreters.durable.run_steps import EngineStep, awaited_limits
 from effactor_interpreters.durable.sql import children, inbox, journal
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
+from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.sql.step_turns import is_plain_call
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.step_errors import StepStuck
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterator
 
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
@@ -49,6 +53,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.inbox import InboxItem, StoredItem
     from effactor_interpreters.durable.sql.replica_leases import Lease
     from effactor_interpreters.durable.sql.run_ownership import Claim
+    from effactor_interpreters.durable.sql.step_turns import StepTurns
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.timers import RunTimer
     from effactor_interpreters.storage.database import Database
@@ -103,6 +108,11 @@ class RunHost(Protocol):
         """Is held for one slice of a replay."""
         ...
 
+    @property
+    def step_turns(self) -> StepTurns | None:
+        """Says when a step may begin; None in a simulation, where no step takes time."""
+        ...
+
     def now(self) -> float:
         """Return the seconds since 1970."""
         ...
@@ -118,7 +128,7 @@ class RunHost(Protocol):
     def acquit(self, run: str) -> None:
         """Learn that a run is not what has crashed earlier processes."""
 
-    def idle_seconds(self, history: int) -> float:
+    def idle_seconds(self, history: int, replay_seconds: float) -> float:
         """Return for how long a run with so many events and items may wait in memory."""
         ...
 
@@ -155,6 +165,11 @@ class SqlDriver:
         self._is_suspect = claim.crashes > 0  # of having crashed its earlier owners
         self._suspect_steps: list[str] | None = None  # the positions of those that it resumes with
 
+        self._marks: list[Mark] = []  # until their commit
+        self._may_repeat_steps = False  # from a resume until the next commit
+        self._replay_seconds = 0.0
+        self._plain_calls = asyncio.Lock()  # so that a wide run does not fill the line of all runs
+
         self._backlog = inbox.Backlog()
         self._inbox_fed: list[int] = []  # the numbers of fed items, until their commit
         self._timer_delays = 0
@@ -173,6 +188,11 @@ class SqlDriver:
     def inbox_read(self) -> int:
         """The number of the latest item of the inbox that the driver has read."""
         return self._backlog.read_count
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether the run only waits."""
+        return self._idle_since is not None
 
     def item_arrived(self, number: int) -> None:
         """Learn that the inbox has got the item of this number."""
@@ -195,6 +215,10 @@ class SqlDriver:
             RunSuspended: After `leave`.
         """
         self._is_row_outdated = is_resumed and self.claim.was_refused
+        self._may_repeat_steps = is_resumed
+        if self.claim.is_takeover:
+            replica = self.claim.ownership.owner
+            self._marks.append(Mark(len(events), self._host.now(), "takeover", "", f"by {replica}"))
         while True:
             machine = await self._replayed(events, is_resumed=is_resumed)
             await self._run_to_end(machine, is_resumed=is_resumed)
@@ -217,9 +241,11 @@ class SqlDriver:
                 self._stored_progress = progress
         inbox_fed = self._inbox_fed
         self._inbox_fed = []
+        marks = self._marks
+        self._marks = []
         ownership = self.claim.ownership
         return journal.RunUpdate(
-            ownership, self._generation, events, waits, inbox_fed, self.inbox_read, progress
+            ownership, self._generation, events, waits, inbox_fed, self.inbox_read, progress, marks
         )
 
     # ------------------------------------------------------------ for its checkpoints
@@ -238,7 +264,7 @@ class SqlDriver:
     async def _replayed(self, events: list[JournalEvent], *, is_resumed: bool) -> Machine:
         self.machine = None
         machine = Machine(self.run, self._environment, events)
-        slices = machine.replay()
+        slices = self._timed(machine.replay())
         try:
             if is_resumed:
                 # Many runs may resume together, so their replays share the turns of the loop.
@@ -255,12 +281,24 @@ class SqlDriver:
         self.machine = machine
         return machine
 
+    def _timed(self, slices: Iterator[None]) -> Iterator[None]:
+        """Measure a replay, without the turns that others have between its slices."""
+        clock = self._environment.system.world.clock
+        self._replay_seconds = 0.0
+        began = clock()
+        for _ in slices:
+            self._replay_seconds += clock() - began
+            yield
+            began = clock()
+        self._replay_seconds += clock() - began
+
     async def _run_to_end(self, machine: Machine, *, is_resumed: bool) -> None:
         try:
             self._hold_timers_for_repeated_step(machine)
             if is_resumed:  # start no step that a timeout or a cancellation is about to cancel
                 await self._feed_inbox_and_timers(machine, may_fire=True)
                 check_open_steps(machine, self._environment.performer)
+                await self._resize_limits(machine)
             must_commit = is_resumed  # the stored waits may be those of other code
             while machine.outcome is None or self._cancelled:
                 if must_commit or machine.has_news:
@@ -277,6 +315,11 @@ class SqlDriver:
             await self._stop(machine)
             raise
         await self._stop(machine)
+
+    async def _resize_limits(self, machine: Machine) -> None:
+        for limit in awaited_limits(machine.open_operations()):
+            resize = partial(self._host.engine_steps.resize, limit, self.claim.ownership)
+            await self._host.retrying(self.run, resize)
 
     async def _continue_as_new(self, machine: Machine) -> list[JournalEvent]:
         call = machine.again
@@ -320,6 +363,9 @@ class SqlDriver:
         """Store the new events, and then start the steps that they have begun."""
         update = self.take_update()
         steps = machine.take_steps()
+        if self._may_repeat_steps:
+            self._may_repeat_steps = False
+            update = self._with_repetitions(update, steps, machine.next_number)
         if self._suspect_steps is None:
             self._suspect_steps = [step.position for step in steps]
         # A suspect is cleared once the process has survived the steps with which it was resumed.
@@ -327,6 +373,7 @@ class SqlDriver:
         changes_row = (
             self._is_row_outdated
             or is_harmless
+            or bool(update.marks)
             or update.progress is not None
             or update.inbox_read != self._stored_inbox_read
         )
@@ -344,6 +391,20 @@ class SqlDriver:
         self._raise_if_stopped()
         if not self._is_leaving:
             self._start_steps(machine, [step for step in steps if machine.is_open(step.position)])
+
+    def _with_repetitions(
+        self, update: journal.RunUpdate, steps: list[DurableStep], next_number: int
+    ) -> journal.RunUpdate:
+        """Log and mark the steps that an earlier commit has begun."""
+        reactions = [Reaction.loads(event.reaction) for event in update.events] if steps else []
+        new_positions = {position for reaction in reactions for position in reaction.begun}
+        marks = list(update.marks)
+        for step in steps:
+            if step.position not in new_positions and not isinstance(step.operation, EngineStep):
+                report_repetition(self.run, step.text, step.key)
+                now = self._host.now()
+                marks.append(Mark(next_number, now, "repeated", step.position, step.text))
+        return update._replace(marks=marks)
 
     def _row_was_updated(self, update: journal.RunUpdate, *, is_harmless: bool) -> None:
         self._is_row_outdated = False
@@ -397,7 +458,7 @@ class SqlDriver:
         if self._idle_since is None:
             self._idle_since = now
         history = machine.next_number + len(self._backlog)
-        return self._idle_since + self._host.idle_seconds(history) - now
+        return self._idle_since + self._host.idle_seconds(history, self._replay_seconds) - now
 
     def _hold_timers_for_repeated_step(self, machine: Machine) -> None:
         """Give the step at which the run was stuck the length of its timeout once more."""
@@ -495,12 +556,12 @@ class SqlDriver:
     async def _perform(
         self, machine: Machine, step: DurableStep, cancelled_steps: asyncio.Future[Any] | None
     ) -> None:
-        self._unstarted.discard(step.position)
-        if not self._unstarted and self._seconds_to_timer(machine) <= CLOCK_ERROR:
-            self._changed.set()  # the driver continues when this step has ended, or waits
         try:
             if cancelled_steps is not None:
+                self._release_timers(machine, step)
                 await asyncio.wait([cancelled_steps])
+            await self._wait_for_turn(machine, step)
+            self._release_timers(machine, step)
             for observer in self._environment.observers:
                 await observer.before_step(self.run, step)
             if not self._is_leaving:
@@ -528,6 +589,22 @@ class SqlDriver:
         finally:
             self._tasks.pop(step.position, None)
             self._changed.set()
+
+    async def _wait_for_turn(self, machine: Machine, step: DurableStep) -> None:
+        turns = self._host.step_turns
+        if turns is None or isinstance(step.operation, EngineStep):
+            return
+        if is_plain_call(step.operation):
+            async with self._plain_calls:
+                await turns.wait_for_plain_call(is_first_step=machine.next_number == 1)
+        else:
+            await turns.wait()
+
+    def _release_timers(self, machine: Machine, step: DurableStep) -> None:
+        """Let due timers no longer wait for the first turn of a step."""
+        self._unstarted.discard(step.position)
+        if not self._unstarted and self._seconds_to_timer(machine) <= CLOCK_ERROR:
+            self._changed.set()  # the driver continues when this step has ended, or waits
 
     async def _attempt(self, step: DurableStep) -> StepOutcome:
         if not self._host.lease.is_valid():

@@ -19,7 +19,9 @@ from effactor_interpreters.durable.sql import (
     commands,
     inbox,
     journal,
+    marks,
     run_ownership,
+    service_name,
     statuses,
 )
 from effactor_interpreters.durable.sql.engine_steps import end_by_force
@@ -69,15 +71,24 @@ class SqlEngine:
     """
 
     def __init__(
-        self, environment: Environment, store: Store, new_lease: Callable[[str], Lease]
+        self,
+        environment: Environment,
+        store: Store,
+        new_lease: Callable[[str], Lease],
+        service: str,
     ) -> None:
-        """Use the database of a *store*. *new_lease* makes the lease for a replica's name."""
+        """Use the database of a *store*. *new_lease* makes the lease for a replica's name.
+
+        An empty *service* is neither stored nor compared.
+        """
         self.database: Final = store.database
         self.replica: Replica | None = None
         self._environment = environment
         self._world = environment.system.world
         self._default_store = store
         self._new_lease = new_lease
+        self._service = service
+        self._has_checked_service = not service
         self._lease: Lease | None = None  # the latest, from before it is taken
         # Of the context of its starter, a run has only the variables that the system carries.
         self._context = environment.system.context_from_here()
@@ -119,6 +130,12 @@ class SqlEngine:
         self._record("entering")
         await self._cancel_tasks()  # what remains if leaving was cancelled
         await self.database.start()
+        if isinstance(self.database, PostgresDatabase):
+            await self.database.open_reserved_connections()
+        if not self._has_checked_service:
+            enter = partial(service_name.enter, self._service, self.database.path)
+            await self.database.write(enter, is_repeatable=True)
+            self._has_checked_service = True
         self._actors = actors
         self._is_suspended = False
         if not await self._join():
@@ -274,6 +291,9 @@ class SqlEngine:
 
     async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
         """Start a run, unless this id has one. With a *connection*, in the caller's transaction."""
+        if not self._has_checked_service:  # this process has not entered, so others perform the run
+            check = partial(service_name.check, self._service, self.database.path)
+            self._has_checked_service = await self.database.read(check)
         if connection is not None and isinstance(self.database, PostgresDatabase):
             # It does not wake an old run: the caller's transaction would keep that locked.
             create = commands.create(run, call, self.now())
@@ -418,6 +438,10 @@ class SqlEngine:
     async def relatives(self, run: str) -> Relatives:
         """Read the parent and the children of a run."""
         return await self.database.read(partial(statuses.relatives, run))
+
+    async def latest_marks(self, run: str, last: int) -> list[marks.Mark]:
+        """Read the latest takeovers and repeated steps of a run with this *last* event."""
+        return await self.database.read(partial(marks.read, run, 0, last))
 
     async def latest_checkpoints(self, run: str, limit: int) -> checkpoints.LatestCheckpoints:
         """Read the latest checkpoints of a run."""

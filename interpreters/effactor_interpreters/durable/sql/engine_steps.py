@@ -23,7 +23,6 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
-from effactor.coordination._limit import two_sizes
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
@@ -42,11 +41,12 @@ from effactor_interpreters.durable.sql import children, commands, inbox
 from effactor_interpreters.durable.sql.children import ChildStart
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
-from effactor_interpreters.storage.transactions import execute_many
+from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from effactor.coordination._limit import Limit
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import Programs
     from effactor_interpreters.durable.sql.inbox import StoredItem
@@ -134,6 +134,11 @@ class EngineSteps:
             raise LostRun(ownership.run)
         return queued.outcome
 
+    async def resize(self, limit: Limit, ownership: Ownership) -> None:
+        """Give a limit the numbers of this code, for a run that waits in its line."""
+        resize = partial(self._resize, limit, ownership)
+        self.announce(await self._host.database.write(resize, is_repeatable=True))
+
     def announce(self, arrivals: Iterable[StoredItem]) -> None:
         """Tell the owners of runs, or those who may claim them, of items that were committed."""
         elsewhere = [arrival for arrival in arrivals if not self._host.item_arrived(*arrival)]
@@ -176,6 +181,13 @@ class EngineSteps:
 
     # ------------------------------------------------------------ the transactions
 
+    def _resize(self, limit: Limit, ownership: Ownership) -> Transaction[list[StoredItem]]:
+        rows = yield from execute(_CHECK_OWNER, ownership.run)
+        if [Ownership(*row) for row in rows] != [ownership]:
+            raise LostRun(ownership.run)
+        grants = yield from permits.resize(limit)
+        return (yield from _send_permits(grants, self._values, self._host.now()))
+
     def _perform_all(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
         runs = dict.fromkeys((queued.ownership.run,) for queued in steps)
         rows = yield from execute_many(_CHECK_OWNER, list(runs))
@@ -214,8 +226,8 @@ class EngineSteps:
         for queued in steps:
             operation = queued.step.operation
             assert isinstance(operation, PermitStep)
-            run, owner, _epoch = queued.ownership
-            request = permits.PermitRequest(operation.limit, run, queued.step.key, owner, now)
+            run = queued.ownership.run
+            request = permits.PermitRequest(operation.limit, run, queued.step.key, now)
             if isinstance(operation, ReturnPermit):
                 returns.append(permits.PermitReturn(request, operation.ticket, operation.was_used))
             else:
@@ -223,11 +235,7 @@ class EngineSteps:
         changes = yield from permits.change(takes, returns)
         outcomes = {returned.request.key: succeeded(values, None) for returned in returns}
         for request in takes:
-            in_use = changes.conflicts.get(request.key)
-            if in_use is None:
-                outcomes[request.key] = taken(values, request.key, changes.usable_at[request.key])
-            else:
-                outcomes[request.key] = died(values, two_sizes(request.limit, in_use))
+            outcomes[request.key] = taken(values, request.key, changes.usable_at[request.key])
         arrivals = yield from _send_permits(changes.grants, values, now)
         return _CommittedSteps(outcomes, arrivals)
 

@@ -5,6 +5,8 @@ Invariants:
 * Only the owner of a run stores events. Each of its writes checks that under the lock of the row.
 * A settled event is never overwritten. An owner that finds its event's number taken stores nothing
   of that commit. That happens if the answer to an earlier commit was lost.
+* An event is stored only if the one before it exists. So after a failover that has lost commits, an
+  owner loses its run, and leaves no gap.
 * The usual step is one statement, which does not change the row of the run.
 """
 
@@ -15,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
 from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.storage import checkpoints
@@ -24,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.sql.marks import Mark
     from effactor_interpreters.durable.sql.run_ownership import Ownership
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.database import Database
@@ -47,17 +51,22 @@ _UNLESS_SETTLED: Final = """
     WHERE NOT event.is_settled
         AND event.kind = excluded.kind AND event.key = excluded.key AND event.at = excluded.at
 """
+_HAS_PREDECESSOR: Final = """(
+    CAST($2 AS bigint) = 0
+    OR EXISTS (SELECT 1 FROM effactor_events WHERE run = $1 AND n = CAST($2 AS bigint) - 1)
+)"""
 _WRITE_EVENT: Final = f"""
     INSERT INTO effactor_events AS event ({_COLUMNS})
-    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) {_UNLESS_SETTLED}
+    SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 WHERE {_HAS_PREDECESSOR}
+    {_UNLESS_SETTLED}
     RETURNING 1
-"""  # noqa: S608 - of constants
+"""
 # It checks the generation, too: an attempt that was delayed must not arrive after an `Again`.
 _WRITE_EVENT_AS_OWNER: Final = f"""
     INSERT INTO effactor_events AS event ({_COLUMNS})
     SELECT id, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 FROM effactor_runs
-    WHERE id = $1 AND owner = $12 AND epoch = $13 AND generation = $14 {{FOR_SHARE}}
-    {_UNLESS_SETTLED}
+    WHERE id = $1 AND owner = $12 AND epoch = $13 AND generation = $14 AND {_HAS_PREDECESSOR}
+    {{FOR_SHARE}} {_UNLESS_SETTLED}
     RETURNING (SELECT inbox_count FROM effactor_runs WHERE id = $1)
 """  # noqa: S608 - of constants
 _SET_WAITS: Final = """
@@ -104,6 +113,7 @@ class RunUpdate(NamedTuple):
         inbox_fed: The numbers of the items of the inbox that have become events.
         inbox_read: The number of the latest item that the owner has read.
         progress: The encoded value of `free_progress`; None if it has not changed.
+        marks: Those that are new.
     """
 
     ownership: Ownership
@@ -113,6 +123,7 @@ class RunUpdate(NamedTuple):
     inbox_fed: list[int]
     inbox_read: int
     progress: str | None
+    marks: Sequence[Mark] = ()
 
 
 class Page(NamedTuple):
@@ -219,11 +230,16 @@ def continue_as_new(
             )
         )
     yield from _update_run(update, now, is_harmless=True)
+    if update.events:
+        first_number = update.events[0].number
+        if not (yield from execute(f"SELECT 1 WHERE {_HAS_PREDECESSOR}", run, first_number)):
+            raise LostRun(run)
     sql = "UPDATE effactor_runs SET program = $2, generation = generation + 1 WHERE id = $1"
     yield from execute(sql, run, call.name)
     yield from execute("DELETE FROM effactor_events WHERE run = $1", run)
     yield from checkpoints.delete_of_runs([run])
-    yield from _store(update._replace(events=events))
+    yield from marks.delete_of_runs([run])
+    yield from _store(update._replace(events=events, marks=()))
     return events
 
 
@@ -234,6 +250,7 @@ def end(
     inbox_count = yield from _lock_as_owner(update)
     run = update.ownership.run
     yield from _delete_items(run, update.inbox_fed)
+    yield from marks.store(update.ownership, update.marks)
     ended = RunEnd(run, ending, number, unread_signals, update.progress, inbox_count > 0)
     return (yield from finish(ended, now, update.events))
 
@@ -327,6 +344,7 @@ def _store(update: RunUpdate) -> Transaction[None]:
     else:
         yield from execute(_SET_WAITS, run, update.waits)
     yield from _delete_items(run, update.inbox_fed)
+    yield from marks.store(update.ownership, update.marks)
 
 
 def _delete_items(run: str, numbers: list[int]) -> Transaction[None]:

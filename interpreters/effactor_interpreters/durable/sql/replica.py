@@ -5,6 +5,8 @@ Invariants:
 * Each run that it owns in the database has a task here. If it cannot know whether a claim was
   stored, it ends its lease, which frees all its runs.
 * A run leaves memory by its end, by a release, or with all others when the replica leaves.
+* Runs that have begun are claimed before new ones, and a tenth of the room is kept for them. So a
+  batch of new runs does not hold up a run that gets its signal.
 * When the lease has ended, it begins no step, and cancels those in flight.
 """
 
@@ -24,6 +26,7 @@ from effactor_interpreters.durable.sql.engine_steps import EngineSteps
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.probation import KILLS_ITS_PROCESS, MAX_STRIKES, Probation
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, Claim, LostRun, Ownership
+from effactor_interpreters.durable.sql.step_turns import StepTurns
 from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.store import LeaseLost
 
@@ -50,12 +53,18 @@ MAX_RUNS: Final = 1000
 _CLAIMED_AT_ONCE: Final = 100
 _CONTENDED_PAUSE: Final = 0.01  # seconds after a claim that has lost all due runs to others
 _IDLE_SECONDS: Final = 1.0  # for which a run that only waits stays in memory
-_IDLE_SECONDS_PER_EVENT: Final = 0.01  # more, because a long history is costly to replay
+_IDLE_SECONDS_PER_REPLAY_SECOND: Final = 100  # more, so that its replays take at most 1 % of a core
+_REPLAY_SECONDS_PER_EVENT: Final = 0.0001  # an estimate, with the reading of the event
 _LONGEST_SLEEP: Final = 86_400.0  # seconds; then a replay lets new code change the timers
 # Virtual time passes at no cost, so a long run would be replayed for each of its timers.
 _LONGEST_EVICTED_IN_SIMULATION: Final = 50  # events
 _SHORT_HISTORY: Final = 100  # events
 _CROWDED_SECONDS_PER_EVENT: Final = 0.001
+
+
+def _kept_room() -> int:
+    """Return the part of the room that new runs do not get."""
+    return MAX_RUNS // 10
 
 
 def _seconds_when_crowded(history: int) -> float:
@@ -81,6 +90,7 @@ class Replica:
         environment: What they share.
         engine_steps: Performs the steps of child runs and limits.
         replaying: Is held for one slice of a replay, so the loop has a turn between any two.
+        step_turns: Says when a step may begin; None in a simulation, where no step takes time.
     """
 
     def __init__(
@@ -97,6 +107,7 @@ class Replica:
         self.environment: Final = environment
         self.engine_steps: Final = EngineSteps(self, environment.programs)
         self.replaying: Final = asyncio.Lock()
+        self.step_turns: Final = StepTurns() if database.poll_interval < math.inf else None
         self._results = results
         self._context = context
         self._world = environment.system.world
@@ -209,38 +220,55 @@ class Replica:
         news = await self.database.read(partial(run_ownership.news, self.lease.name))
         for run, count in news.inbox_counts.items():
             self.item_arrived(run, count)
-        if news.next_wake is None or self._is_leaving or not self.lease.is_valid():
+        if self._is_leaving or not self.lease.is_valid():
             return math.inf
-        seconds = news.next_wake - self.now()
-        if seconds > CLOCK_ERROR:
-            self._next_wake = news.next_wake
-            return seconds
-        if self._room <= 0:
-            self._report_full()
-            return math.inf  # the next run that leaves memory ends the wait
-        claims = await self._claim(min(self._room, _CLAIMED_AT_ONCE))
+        now = self.now() + CLOCK_ERROR
+        later_wakes = [wake for wake in (news.begun_wake, news.new_wake) if wake > now]
+        self._next_wake = min(later_wakes, default=math.inf)
+        has_begun_runs = news.begun_wake <= now
+        has_new_runs = news.new_wake <= now
+        claimed = 0
+        if has_begun_runs:
+            claimed += await self._take_runs(self._room, are_new=False)
+        if has_new_runs and claimed < _CLAIMED_AT_ONCE:
+            claimed += await self._take_runs(self._room_for_new_runs, are_new=True)
+        if claimed:  # more runs may be due than one claim takes
+            self._poller.poll_now()
+        elif (has_begun_runs and self._room > 0) or (has_new_runs and self._room_for_new_runs > 0):
+            return _CONTENDED_PAUSE
+        return self._next_wake - self.now()
+
+    async def _take_runs(self, room: int, *, are_new: bool) -> int:
+        """Claim and drive some of the runs that are due; return their number."""
+        if room <= 0:
+            self._report_full()  # the next run that leaves memory causes a poll
+            return 0
+        claims = await self._claim(min(room, _CLAIMED_AT_ONCE), are_new=are_new)
         for claim in claims:
             if claim.is_takeover:
+                text = "takeover of the run %s by the replica %s: its last owner is lost"
+                LOG.info(text, quoted(claim.ownership.run), self.lease.name)
                 self.environment.metrics.taken_over()
             self._drive(claim)
-        if not claims:
-            return _CONTENDED_PAUSE
-        # More runs may be due than one claim takes.
-        self._poller.poll_now()
-        return math.inf
+        return len(claims)
 
     @property
     def _room(self) -> int:
         return MAX_RUNS - len(self._runs) - self._arriving
 
+    @property
+    def _room_for_new_runs(self) -> int:
+        return self._room - _kept_room()
+
     def _report_full(self) -> None:
         if not self._is_full:
             text = "this replica has %d runs in memory; others wait for them, or for more replicas"
-            LOG.info(text, MAX_RUNS)
+            LOG.info(text, len(self._runs) + self._arriving)
         self._is_full = True
 
-    async def _claim(self, most: int) -> list[Claim]:
-        claim = partial(run_ownership.claim, self.lease.name, self.now() + CLOCK_ERROR, most)
+    async def _claim(self, most: int, *, are_new: bool) -> list[Claim]:
+        now = self.now() + CLOCK_ERROR
+        claim = partial(run_ownership.claim, self.lease.name, now, most, are_new=are_new)
         try:
             return await self.database.write(claim, is_one_statement=True)
         except CommitUnknown:
@@ -256,7 +284,7 @@ class Replica:
 
     async def create(self, run: str, call: ProgramCall, context: Context) -> StartedRun | None:
         """Start a run as its owner, which saves the claim; return None if that is not possible."""
-        if self._room <= 0 or self._is_leaving or not self.lease.is_valid():
+        if self._room_for_new_runs <= 0 or self._is_leaving or not self.lease.is_valid():
             return None
         name = self.lease.name
         self._arriving += 1
@@ -312,7 +340,7 @@ class Replica:
             self._results.fail(run, RunSuspended(run))
         self._results.watch(run)
         if self._is_full:
-            self._is_full = self._room < _CLAIMED_AT_ONCE
+            self._is_full = self._room_for_new_runs < _CLAIMED_AT_ONCE
             self._poller.poll_now()
 
     async def _own(
@@ -436,16 +464,27 @@ class Replica:
         """Learn that a run is not what has crashed earlier processes."""
         self._probation.acquit(run)
 
-    def idle_seconds(self, history: int) -> float:
+    def idle_seconds(self, history: int, replay_seconds: float) -> float:
         """Return for how long a run with so many events and items may wait in memory."""
+        is_crowded = self._room_for_new_runs <= 0
         if self.environment.observers:
             # The crash sweep follows the machine, and replays the journal itself.
-            return 0.0 if self._room <= 0 else math.inf
+            return 0.0 if is_crowded else math.inf
         if self.database.poll_interval == math.inf and history > _LONGEST_EVICTED_IN_SIMULATION:
-            return _seconds_when_crowded(history) if self._room <= 0 else math.inf
-        if len(self._runs) > MAX_RUNS // 2:
+            return _seconds_when_crowded(history) if is_crowded else math.inf
+        # The history may have grown since the last replay, and a new run has had none.
+        next_replay = max(replay_seconds, history * _REPLAY_SECONDS_PER_EVENT)
+        seconds = next_replay * _IDLE_SECONDS_PER_REPLAY_SECOND
+        if is_crowded and not (seconds > _IDLE_SECONDS and self._has_room_for_long_runs()):
             return _seconds_when_crowded(history)
-        return _IDLE_SECONDS + history * _IDLE_SECONDS_PER_EVENT
+        if len(self._runs) > MAX_RUNS // 2:
+            return seconds
+        return _IDLE_SECONDS + seconds
+
+    def _has_room_for_long_runs(self) -> bool:
+        """Tell whether the runs that only wait are too few to hold up a batch."""
+        idle_runs = sum(owned.driver.is_idle for owned in self._runs.values())
+        return self._room > 0 and idle_runs <= _kept_room()
 
     def wake_time(self, due: float | None) -> float | None:
         """Return when to replay a run whose next timer is *due* then. None is for no timer."""

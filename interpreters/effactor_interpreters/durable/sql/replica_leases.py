@@ -9,6 +9,9 @@ Invariants:
 * By the replica's own clocks, a lease ends before it does by the clock of the server. So a replica
   stops its steps in time even if the server is silent.
 * A lease that has ended stays ended. The process takes a new one, under a new name.
+* A lease ends if its database may have lost commits, as by a failover or a restore, because the
+  replica then owns other runs than it has in memory. A renewal notices that by an earlier end than
+  it has stored, or by another start of the server.
 """
 
 from __future__ import annotations
@@ -28,8 +31,10 @@ from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.durable.sql.run_ownership import Renewal
     from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
 
 _RENEWALS_PER_LEASE: Final = 10
 _RENEWAL_TIMEOUTS_PER_LEASE: Final = 3
@@ -177,14 +182,18 @@ class ServerLease:
         self._end_by_monotonic_clock = -math.inf
         self._end_by_time_of_day = -math.inf
         self._takeover: asyncio.Task[None] | None = None
+        self._last_renewal: Renewal | None = None
 
     async def take(self) -> bool:
         """Join the replicas."""
         extend = self._begin_extension()
-        join = partial(run_ownership.join, self.name, self._seconds, is_alone=False)
-        await self._database.write(join, is_repeatable=True)
+        self._last_renewal = await self._database.write(self._join, is_repeatable=True)
         extend()
         return True
+
+    def _join(self) -> Transaction[Renewal | None]:
+        yield from run_ownership.join(self.name, self._seconds, is_alone=False)
+        return (yield from run_ownership.renew(self.name, self._seconds))
 
     def _begin_extension(self) -> partial[None]:
         """Read the clocks before a statement is sent; return what to call when it has succeeded."""
@@ -226,18 +235,23 @@ class ServerLease:
                 await asyncio.wait_for(self._renew(), self._seconds / _RENEWAL_TIMEOUTS_PER_LEASE)
 
     async def _renew(self) -> None:
+        last = self._last_renewal
+        if last is None:  # the row had expired when a repeated join found it
+            self.end()
+            return
         extend = self._begin_extension()
         renewal = await self._database.write(
-            partial(run_ownership.renew, self.name, self._seconds),
+            partial(run_ownership.renew, self.name, self._seconds, last.expires),
             is_one_statement=True,
             is_repeatable=True,
             is_urgent=True,
         )
         # An answer that comes after the end of the lease must not revive it.
-        if renewal.is_renewed and self.is_valid():
-            extend()
-        else:
+        if renewal is None or renewal.server_started != last.server_started or not self.is_valid():
             self.end()
+            return
+        self._last_renewal = renewal
+        extend()
         # In a task of its own, because it may wait for a lock that a paused replica has.
         if renewal.has_orphans and (self._takeover is None or self._takeover.done()):
             self._takeover = asyncio.create_task(self._take_over())

@@ -9,6 +9,8 @@ Invariants:
 * A released run wakes at once if its inbox has an item that its owner has not seen.
 * A run becomes stuck only when each living replica has refused it. A new replica tries it again.
 * The process that makes a run stuck logs an error.
+* Whenever a replica joins or leaves, the first run in the line of each limit wakes. So the size in
+  the code of a deployment counts at the latest when the last replica with the old code has left.
 
 Rejected: advisory locks of a session instead of leases. A paused process keeps them, and a pooler
 breaks them.
@@ -17,6 +19,7 @@ breaks them.
 from __future__ import annotations
 
 import json
+import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor.errors import RunStuck
@@ -37,8 +40,9 @@ _REPLICAS: Final = "replicas"
 
 _IS_ORPHAN: Final = "owner IS NOT NULL AND owner NOT IN (SELECT name FROM effactor_replicas)"
 _RENEW: Final = f"""
-    UPDATE effactor_replicas SET expires = {{NOW}} + $2 WHERE name = $1
-    RETURNING EXISTS (SELECT 1 FROM effactor_replicas WHERE expires < {{NOW}} AND name <> $1)
+    UPDATE effactor_replicas SET expires = {{NOW}} + $2 WHERE name = $1 AND expires >= $3
+    RETURNING expires, extract(epoch FROM pg_postmaster_start_time())::float8,
+        EXISTS (SELECT 1 FROM effactor_replicas WHERE expires < {{NOW}} AND name <> $1)
         OR EXISTS (SELECT 1 FROM effactor_runs WHERE {_IS_ORPHAN})
 """  # noqa: S608 - of constants
 _DELETE_EXPIRED: Final = """
@@ -65,33 +69,63 @@ ALL_HAVE_REFUSED: Final = """
 _MARK_STUCK: Final = f"""
     UPDATE effactor_runs SET state = 'stuck', wake = NULL,
         state_changed = CASE WHEN state = 'stuck' THEN state_changed ELSE $1 END
-    WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND refused_by <> ''
+    WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND epoch > 0 AND refused_by <> ''
         AND {ALL_HAVE_REFUSED}
     RETURNING id, reason, difference
 """  # noqa: S608 - of constants
-_IS_FOR_ME: Final = "owner IS NULL AND refused_by NOT LIKE '%' || $1 || '%'"
-_CLAIM: Final = f"""
-    WITH due AS MATERIALIZED (
-        SELECT id FROM effactor_runs WHERE {_IS_FOR_ME} AND wake <= $2
-        ORDER BY wake LIMIT $3 {{SKIP_LOCKED}}
+# The replay gives the limit the size in the code of the replica that claims the run.
+_WAKE_FIRST_IN_LINES: Final = """
+    WITH firsts AS MATERIALIZED (
+        SELECT id FROM effactor_runs WHERE owner IS NULL AND id IN (
+            SELECT (
+                SELECT run FROM effactor_tickets
+                WHERE limit_name = name AND usable_at IS NULL
+                    AND (SELECT state FROM effactor_runs WHERE id = run) = 'running'
+                ORDER BY n LIMIT 1
+            ) FROM effactor_limits WHERE waiting > 0
+        ) {SKIP_LOCKED}
     )
-    UPDATE effactor_runs SET owner = $1, epoch = epoch + 1
-    WHERE id IN (SELECT id FROM due)
-    RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
-        progress, state <> 'running' OR refused_by <> '' OR reason <> ''
-"""  # noqa: S608 - of constants
-# The row without an id has the next `wake`; each other row has the count of an inbox.
-_NEWS: Final = f"""
-    SELECT NULL, (
-        SELECT wake FROM effactor_runs WHERE {_IS_FOR_ME} AND wake IS NOT NULL ORDER BY wake LIMIT 1
-    )
-    UNION ALL
-    SELECT id, inbox_count FROM effactor_runs WHERE owner = $1 AND inbox_count > inbox_read
-"""  # noqa: S608 - of constants
-_OLDEST_DUE: Final = """
-    SELECT (SELECT min(wake) FROM effactor_runs WHERE owner IS NULL AND wake > 0),
-        EXISTS (SELECT 1 FROM effactor_runs WHERE owner IS NULL AND wake <= 0)
+    UPDATE effactor_runs SET wake = 0 WHERE id IN (SELECT id FROM firsts)
 """
+_IS_FOR_ME: Final = "owner IS NULL AND refused_by NOT LIKE '%' || $1 || '%'"
+# Each of these two conditions has its own index.
+_HAS_BEGUN: Final = "epoch > 0"
+_IS_NEW: Final = "epoch = 0"
+
+
+def _claim_where(condition: str) -> str:
+    return f"""
+        WITH due AS MATERIALIZED (
+            SELECT id FROM effactor_runs WHERE {_IS_FOR_ME} AND {condition} AND wake <= $2
+            ORDER BY wake LIMIT $3 {{SKIP_LOCKED}}
+        )
+        UPDATE effactor_runs SET owner = $1, epoch = epoch + 1
+        WHERE id IN (SELECT id FROM due)
+        RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
+            progress, state <> 'running' OR refused_by <> '' OR reason <> ''
+    """  # noqa: S608 - of constants
+
+
+def _first_wake_where(condition: str) -> str:
+    return f"""(
+        SELECT wake FROM effactor_runs WHERE {condition} AND wake IS NOT NULL ORDER BY wake LIMIT 1
+    )"""  # noqa: S608 - of constants
+
+
+_CLAIM_BEGUN: Final = _claim_where(_HAS_BEGUN)
+_CLAIM_NEW: Final = _claim_where(_IS_NEW)
+# The row without an id has the two next times to wake; each other row has the count of an inbox.
+_NEWS: Final = f"""
+    SELECT NULL, {_first_wake_where(f"{_IS_FOR_ME} AND {_HAS_BEGUN}")},
+        {_first_wake_where(f"{_IS_FOR_ME} AND {_IS_NEW}")}
+    UNION ALL
+    SELECT id, inbox_count, NULL FROM effactor_runs WHERE owner = $1 AND inbox_count > inbox_read
+"""  # noqa: S608 - of constants
+_OLDEST_DUE: Final = f"""
+    SELECT {_first_wake_where(f"owner IS NULL AND {_HAS_BEGUN} AND wake > 0")},
+        {_first_wake_where(f"owner IS NULL AND {_IS_NEW}")},
+        EXISTS (SELECT 1 FROM effactor_runs WHERE owner IS NULL AND {_HAS_BEGUN} AND wake <= 0)
+"""  # noqa: S608 - of constants
 # It compares columns of the row. A query of the inbox would miss a sender that has the row's lock.
 _RELEASE: Final = """
     UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1,
@@ -161,11 +195,13 @@ class News(NamedTuple):
     """What a replica finds when it polls.
 
     Attributes:
-        next_wake: The earliest time of a run that it may claim; None if there is none.
+        begun_wake: The earliest time of a run that has begun, and that it may claim; or infinity.
+        new_wake: The same, of a run that has not begun.
         inbox_counts: By id, for those of its own runs whose inboxes have new items.
     """
 
-    next_wake: float | None
+    begun_wake: float
+    new_wake: float
     inbox_counts: dict[str, int]
 
 
@@ -186,24 +222,32 @@ def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
     yield from execute(_FREE_ORPHANS)
     # The new replica may have code that fits.
     yield from execute("UPDATE effactor_runs SET wake = 0 WHERE state = 'stuck' AND owner IS NULL")
+    yield from execute(_WAKE_FIRST_IN_LINES)
 
 
 class Renewal(NamedTuple):
-    """What has come of the renewal of a lease.
+    """A lease that was renewed.
 
     Attributes:
-        is_renewed: False if others have taken over the runs of this replica.
+        expires: Its end, by the clock of the database.
+        server_started: When the server has started. A standby has another time than its primary.
         has_orphans: Whether there are runs or leases for `take_over`.
     """
 
-    is_renewed: bool
+    expires: float
+    server_started: float
     has_orphans: bool
 
 
-def renew(name: str, seconds: float) -> Transaction[Renewal]:
-    """Extend a lease, by the clock of the database. It is one statement."""
-    rows = yield from execute(_RENEW, name, seconds)
-    return Renewal(is_renewed=bool(rows), has_orphans=bool(rows and rows[0][0]))
+def renew(name: str, seconds: float, expires: float = 0.0) -> Transaction[Renewal | None]:
+    """Extend a lease, by the clock of the database. It is one statement.
+
+    Returns:
+        None if others have taken over the runs of this replica. Also if the lease ends before
+        *expires*, which an earlier renewal has stored: then the database has lost commits.
+    """
+    rows = yield from execute(_RENEW, name, seconds, expires)
+    return Renewal(*rows[0]) if rows else None
 
 
 def take_over(now: float) -> Transaction[list[RunStuck]]:
@@ -211,6 +255,7 @@ def take_over(now: float) -> Transaction[list[RunStuck]]:
     yield from lock(_REPLICAS)
     yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
+    yield from execute(_WAKE_FIRST_IN_LINES)
     return (yield from _mark_stuck(now))
 
 
@@ -224,6 +269,7 @@ def leave(name: str, now: float, *, is_orderly: bool) -> Transaction[list[RunStu
         yield from execute(_HAND_OVER, name)
     yield from execute("DELETE FROM effactor_replicas WHERE name = $1", name)
     yield from execute(_FREE_ORPHANS)
+    yield from execute(_WAKE_FIRST_IN_LINES)
     return (yield from _mark_stuck(now))
 
 
@@ -263,19 +309,27 @@ def has_replicas() -> Transaction[bool]:
 def news(name: str) -> Transaction[News]:
     """Poll for a replica. It is one statement, which uses only indexes."""
     rows = yield from execute(_NEWS, name)
-    [next_wake] = [value for run, value in rows if run is None]
-    return News(next_wake, {run: int(value) for run, value in rows if run is not None})
+    [[_, begun_wake, new_wake]] = [row for row in rows if row[0] is None]
+    return News(
+        math.inf if begun_wake is None else begun_wake,
+        math.inf if new_wake is None else new_wake,
+        {run: int(count) for run, count, _ in rows if run is not None},
+    )
 
 
 def due_runs() -> Transaction[DueRuns]:
-    """Read what waits for a claim. It is one statement, which uses only an index."""
-    [[first_wake, has_freed]] = yield from execute(_OLDEST_DUE)
-    return DueRuns(first_wake, bool(has_freed))
+    """Read what waits for a claim. It is one statement, which uses only indexes."""
+    [[begun_wake, new_wake, has_freed]] = yield from execute(_OLDEST_DUE)
+    wakes = [wake for wake in (begun_wake, new_wake) if wake is not None]
+    return DueRuns(min(wakes, default=None), bool(has_freed))
 
 
-def claim(name: str, now: float, most: int) -> Transaction[list[Claim]]:
-    """Make a replica the owner of runs whose time has come, in that order. It is one statement."""
-    rows = yield from execute(_CLAIM, name, now, most)
+def claim(name: str, now: float, most: int, *, are_new: bool = False) -> Transaction[list[Claim]]:
+    """Make a replica the owner of runs whose time has come, in that order. It is one statement.
+
+    It takes only runs that have begun, or else only those that *are_new*.
+    """
+    rows = yield from execute(_CLAIM_NEW if are_new else _CLAIM_BEGUN, name, now, most)
     return [
         Claim(Ownership(run, name, epoch), *columns)
         for _wake, _started, run, epoch, *columns in sorted(map(tuple, rows))

@@ -17,11 +17,12 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, final
 
+from effactor._quoting import quoted
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
-from effactor_interpreters.durable.engine import take_turns
+from effactor_interpreters.durable.engine import report_repetition, take_turns
 from effactor_interpreters.durable.events import JournalEvent, Reaction
-from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.performer import LOG, StepOutcome
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
     ReturnPermit,
@@ -276,6 +277,7 @@ class Decider:
             orders = self._orders(machine, state, now)
             if machine.next_number == number:
                 break
+        self._report_repetitions(orders.steps, state)
         cancelled = [
             position
             for position, step in state.in_flight.items()
@@ -310,6 +312,16 @@ class Decider:
             again=machine.again,
             unread=[event.number for event in machine.unread()] if has_ended else [],
         )
+
+    def _report_repetitions(self, orders: list[StepOrder], state: WorkflowState) -> None:
+        for order in orders:
+            news = _news_of_open_step(state, order.position)
+            if news is None:
+                continue
+            if news.fate == "lost":
+                text = "takeover of a step of the run %s: its last worker is lost"
+                LOG.info(text, quoted(self._run))
+            report_repetition(self._run, order.text, order.key)
 
     def _cancel_children(self, machine: Machine, now: float) -> list[str]:
         """Complete each `CancelRun`, whose command is stored with the decision; return the ids."""
@@ -407,7 +419,8 @@ class Decider:
         # The texts of the arguments would be a third copy of them, in a payload of limited size.
         reaction = Reaction.loads(event.reaction)
         reaction.begun = {
-            position: entry._replace(arguments=None) for position, entry in reaction.begun.items()
+            position: entry._replace(arguments=None) if entry.kind == "step" else entry
+            for position, entry in reaction.begun.items()
         }
         # The history has the body already, in the news or in the journal.
         body = "" if source else event.body

@@ -32,6 +32,7 @@ from effactor_interpreters.durable.events import JournalEvent, to_json
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
 from effactor_interpreters.durable.restarts import plan_restart
+from effactor_interpreters.durable.run_steps import awaited_limits
 from effactor_interpreters.durable.state_machine import DAMAGED
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
@@ -178,7 +179,7 @@ class TemporalEngine:
         return [] if worker is None else worker.machines()
 
     async def _review_runs(self, state: WorkerState) -> None:
-        """Find the waiting runs that this code makes stuck, or whose timers it changes."""
+        """Find the waiting runs that this code makes stuck, or gives other timers or limits."""
         reviewed: set[str] = set()
         # The second look finds the runs that had started, but were not listed yet.
         for pause in 0, _LISTING_DELAY:
@@ -203,6 +204,9 @@ class TemporalEngine:
                 return  # a decision is on its way
             with suppress(RunStuck):
                 machine = await decider.feed(workflow_state, time.time())
+                if state.limits is not None:
+                    for limit in awaited_limits(machine.open_operations()):
+                        await state.limits.resize(limit)
                 if machine.timers.next_due() == workflow_state.last.alarm:
                     return
             async with self._connection.workflow(run) as handle:

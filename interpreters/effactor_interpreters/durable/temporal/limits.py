@@ -24,18 +24,15 @@ import time
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
-from uuid import uuid4
 
 from temporalio.client import WorkflowExecutionStatus
 
 from effactor._quoting import error_text, quoted
-from effactor.coordination._limit import two_sizes
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.run_steps import (
     ReturnPermit,
-    died,
     permit_body,
     permit_signal,
     succeeded,
@@ -48,6 +45,7 @@ from effactor_interpreters.durable.temporal.workflow_state import PERMIT, Signal
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
+    from effactor.coordination._limit import Limit
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.run_steps import PermitStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
@@ -96,7 +94,6 @@ class StoredLimits:
         self._connection = connection
         self._values = values
         self._scope = f"temporal://{connection.namespace}\t"  # no name and no id has a tab
-        self._process = uuid4().hex
         self._watched: dict[int, _WatchedHolder] = {}  # by the number of the ticket
 
     # ------------------------------------------------------------ steps
@@ -105,7 +102,7 @@ class StoredLimits:
         """Take or return a permit; raise `StoreFailed` if the step is to be performed again."""
         run = run_of(key)
         request = permits.PermitRequest(
-            step.limit, self._scope + run, key, self._process, time.time(), self._scope
+            step.limit, self._scope + run, key, time.time(), self._scope
         )
         if isinstance(step, ReturnPermit):
             if run_of(step.ticket) != run:
@@ -113,15 +110,17 @@ class StoredLimits:
             give_back = partial(permits.give_back, request, step.ticket, was_used=step.was_used)
             await self._announce(await self._database.write(give_back, is_repeatable=True))
             return succeeded(self._values, None)
-        try:
-            take = partial(permits.take, request)
-            usable_at, grants = await self._database.write(take, is_repeatable=True)
-        except permits.SizeConflict as conflict:
-            return died(self._values, two_sizes(step.limit, conflict.in_use))
+        take = partial(permits.take, request)
+        usable_at, grants = await self._database.write(take, is_repeatable=True)
         await self._announce(grants)
         if usable_at:  # it was served from the line, and learns of that by this outcome
             await self._mark_announced(key)
         return taken(self._values, key, usable_at)
+
+    async def resize(self, limit: Limit) -> None:
+        """Give a limit the numbers of this code, for a run that waits in its line."""
+        resize = partial(permits.resize, limit, self._scope)
+        await self._announce(await self._database.write(resize, is_repeatable=True))
 
     async def waits(self) -> permits.LimitWaits:
         """Say how many wait for a permit, and for how long."""

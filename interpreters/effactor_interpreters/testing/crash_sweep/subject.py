@@ -123,6 +123,7 @@ class Subject:
             actors=self.actors,
             handlers=self.handlers,
             shared=self.shared,
+            service="sweep",  # the programs of an upgrade may be in another package
         )
 
     def former_programs(self, release: Release) -> list[Any]:
