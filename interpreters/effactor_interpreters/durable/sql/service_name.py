@@ -26,7 +26,7 @@ _SEPARATOR: Final = "+"
 
 def default_name(programs: Programs) -> str:
     """Name a service by its programs. Without any, the name is empty."""
-    modules = [importable_module(function.__module__) for function in programs.functions()]
+    modules = [importable_module(str(function.__module__)) for function in programs.functions()]
     packages = {module.partition(".")[0] for module in modules}
     return _SEPARATOR.join(sorted(packages))
 
