@@ -25,6 +25,8 @@ P = ParamSpec("P")
 
 DAY = 86_400
 SUSPENDED = "suspended"
+# One version of a program may come from `as_main`, and the next from the module of a test.
+SERVICE = "lives+tests"
 
 
 class BusyError(Exception):
@@ -93,7 +95,7 @@ def as_main(body: Program[Any, Any, Any]) -> Callable[[], Program[Any, Any, Any]
 async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGenerator[Durable]:
     """A new system that owns the runs of a file. It cancels its steps at once when it ends."""
     more.setdefault("grace_period", 0)
-    more.setdefault("service", "shop")  # the versions of a program are in several modules
+    more.setdefault("service", SERVICE)
     async with (
         ActorSystem("shop") as system,
         Durable(system, path, programs, actors=[Book], **more) as durable,
@@ -105,7 +107,7 @@ async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGe
 async def outsider(*programs: Any, path: Any = "shop.db") -> AsyncGenerator[Durable]:
     """A process that does not own the runs."""
     async with ActorSystem("web") as system:
-        yield Durable(system, path, programs, service="shop")
+        yield Durable(system, path, programs, service=SERVICE)
 
 
 async def life(body: Program[Any, Any, Any], seconds: float | None = None, **more: Any) -> Any:
@@ -160,7 +162,7 @@ class Engine:
     async def outsider(self, *programs: Any) -> AsyncGenerator[Durable]:
         """A process that performs nothing."""
         async with ActorSystem("web") as system:
-            yield Durable(system, self.where, programs, service="shop", **self.options)
+            yield Durable(system, self.where, programs, service=SERVICE, **self.options)
 
     async def waits(self, durable: Durable, what: str) -> None:
         """Wait until the run waits for *what*."""
