@@ -58,6 +58,7 @@ _SPELLINGS: Final = {
     "IN": _Spelling("= ANY(%)", "IN (SELECT value FROM json_each(%))"),
     # The clock of leases. That of a file never ends, as its holder has the lock of the file.
     "NOW": _Spelling(_SERVER_TIME, "0"),
+    "SERVER_STARTED": _Spelling("extract(epoch FROM pg_postmaster_start_time())::float8", "0"),
     # A time that has come for all processes, even if the clock that has told it is ahead.
     "AT_MOST_NOW": _Spelling(f"least(%::float8, {_SERVER_TIME})", "%"),
     "SERIAL": _Spelling(

@@ -220,7 +220,8 @@ class Replica:
         news = await self.database.read(partial(run_ownership.news, self.lease.name))
         for run, count in news.inbox_counts.items():
             self.item_arrived(run, count)
-        if self._is_leaving or not self.lease.is_valid():
+        has_no_runs = min(news.begun_wake, news.new_wake) == math.inf
+        if has_no_runs or self._is_leaving or not self.lease.is_valid():
             return math.inf
         now = self.now() + CLOCK_ERROR
         later_wakes = [wake for wake in (news.begun_wake, news.new_wake) if wake > now]

@@ -41,7 +41,7 @@ _REPLICAS: Final = "replicas"
 _IS_ORPHAN: Final = "owner IS NOT NULL AND owner NOT IN (SELECT name FROM effactor_replicas)"
 _RENEW: Final = f"""
     UPDATE effactor_replicas SET expires = {{NOW}} + $2 WHERE name = $1 AND expires >= $3
-    RETURNING expires, extract(epoch FROM pg_postmaster_start_time())::float8,
+    RETURNING expires, {{SERVER_STARTED}},
         EXISTS (SELECT 1 FROM effactor_replicas WHERE expires < {{NOW}} AND name <> $1)
         OR EXISTS (SELECT 1 FROM effactor_runs WHERE {_IS_ORPHAN})
 """  # noqa: S608 - of constants
