@@ -191,6 +191,20 @@ async def test_a_pool_that_the_server_has_refused_a_connection_still_lends_one(
         await database.close()
 
 
+async def test_refused_borrowers_share_the_connections_that_the_pool_has(
+    postgres_server: PostgresNode,
+) -> None:
+    refusals = postgres_server.log.read_text().count("too many connections")
+    database = postgres.PostgresDatabase("test", Role(postgres_server, 1).url)
+    try:
+        await database.start()
+        reads = (database.read(lambda: execute("SELECT pg_sleep(0.05)")) for _ in range(30))
+        await asyncio.gather(*reads)
+    finally:
+        await database.close()
+    assert postgres_server.log.read_text().count("too many connections") - refusals < 30
+
+
 async def test_a_renewal_uses_the_pool_if_the_server_refuses_its_own_connection(
     postgres_server: PostgresNode,
 ) -> None:

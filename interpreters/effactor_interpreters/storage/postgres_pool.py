@@ -9,7 +9,8 @@ Invariants:
 * Borrowers are served in order, and wait for as long as the server answers those before them. The
   pool of asyncpg lets a newcomer overtake, and its timeout would take a long line for a lost
   server. All connections would then be replaced, which makes the line longer.
-* A borrower that the server refuses does not leave idle connections unused for ever.
+* If the server refuses one more connection, the borrowers share those that the pool has. asyncpg
+  would connect again for each of them, although other connections are idle.
 * A forked child makes its own connections, and leaves those of its parent alone.
 """
 
@@ -130,6 +131,64 @@ class _BorrowerLine:
 
 
 @final
+class _LentConnections:
+    """Counts the connections in use, and has the borrowers who can only get one of these."""
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._refused: deque[asyncio.Future[AsyncpgConnection | None]] = deque()
+
+    async def borrow(self, pool: _AsyncpgPool) -> AsyncpgConnection:
+        """Get a connection from the pool, or else from another borrower."""
+        while True:
+            if not self._refused:
+                try:
+                    connection = await pool.acquire()
+                except Exception as error:
+                    if not _is_refusal(error) or not self._count:
+                        raise
+                else:
+                    self._count += 1
+                    return connection
+            handed_on = await self._wait_for_one()
+            if handed_on is not None:
+                return handed_on
+
+    async def _wait_for_one(self) -> AsyncpgConnection | None:
+        turn: asyncio.Future[AsyncpgConnection | None] = asyncio.get_running_loop().create_future()
+        self._refused.append(turn)
+        try:
+            return await turn
+        except asyncio.CancelledError:
+            if turn in self._refused:
+                self._refused.remove(turn)
+            elif not turn.cancelled() and (connection := turn.result()) is not None:
+                self.cut(connection)
+            raise
+
+    def hand_on(self, connection: AsyncpgConnection) -> bool:
+        """Give a connection to a refused borrower; return False if it goes back to the pool."""
+        while self._refused:
+            turn = self._refused.popleft()
+            if not turn.done():
+                turn.set_result(connection)
+                return True
+        self._count -= 1
+        return False
+
+    def cut(self, connection: AsyncpgConnection) -> None:
+        """End a connection. That makes room on the server, so the refused borrowers try again."""
+        # asyncpg refuses each call on a connection that the server has closed already.
+        with suppress(Exception):
+            connection.terminate()
+        self._count -= 1
+        while self._refused:
+            turn = self._refused.popleft()
+            if not turn.done():
+                turn.set_result(None)
+
+
+@final
 class ConnectionPool:
     """Lends connections. It makes them when they are needed."""
 
@@ -140,6 +199,7 @@ class ConnectionPool:
         self._pool: _AsyncpgPool | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._line = _BorrowerLine(size)
+        self._lent = _LentConnections()
         self._borrowers = 0
         self._is_closed = False
         watch_forks(self)
@@ -163,14 +223,14 @@ class ConnectionPool:
             self._pool = pool
             self._loop = loop
             self._line = _BorrowerLine(self._size)
+            self._lent = _LentConnections()
         self._borrowers += 1
         try:
-            return await _acquire_in_turn(self._pool, self._line, timeout)
+            return await _acquire_in_turn(self._pool, self._line, self._lent, timeout)
         except BaseException as error:
             self._borrower_left()
-            if getattr(error, "sqlstate", None) == TOO_MANY_CONNECTIONS and not self._borrowers:
-                # asyncpg would try to connect again for each borrower that comes alone, and never
-                # lend the idle connections, which are what the server counts.
+            if _is_refusal(error) and not self._borrowers:
+                # The idle connections are out of reach, and may be what fills the server.
                 self._terminate()
             raise
 
@@ -178,7 +238,7 @@ class ConnectionPool:
         """Take back a connection that is in no transaction."""
         self._line.last_answer = asyncio.get_running_loop().time()
         try:
-            if self._pool is not None:
+            if not self._lent.hand_on(connection) and self._pool is not None:
                 await self._pool.release(connection, timeout=_CLOSE_TIMEOUT)
         finally:
             self._line.leave()
@@ -186,9 +246,7 @@ class ConnectionPool:
 
     def cut(self, connection: AsyncpgConnection) -> None:
         """End a borrowed connection at once, which also undoes its transaction."""
-        # asyncpg refuses each call on a connection that the server has closed already.
-        with suppress(Exception):
-            connection.terminate()
+        self._lent.cut(connection)
         self._line.leave()
         self._borrower_left()
 
@@ -228,12 +286,16 @@ class ConnectionPool:
 
 
 async def _acquire_in_turn(
-    pool: _AsyncpgPool, line: _BorrowerLine, timeout: float
+    pool: _AsyncpgPool, line: _BorrowerLine, lent: _LentConnections, timeout: float
 ) -> AsyncpgConnection:
     seconds_left = await line.enter(timeout)
     try:
         async with asyncio.timeout(seconds_left):  # asyncpg's own timeout costs a task
-            return await pool.acquire()
+            return await lent.borrow(pool)
     except BaseException:
         line.leave()
         raise
+
+
+def _is_refusal(error: BaseException) -> bool:
+    return getattr(error, "sqlstate", None) == TOO_MANY_CONNECTIONS
