@@ -44,15 +44,18 @@ class RetriedCalls:
 
     Attributes:
         outer: Those of the `retry` around it, or None.
+        attempts: How many it has begun.
     """
 
     def __init__(self, outer: RetriedCalls | None) -> None:
         self.outer: RetriedCalls | None = outer
+        self.attempts: int = 0
         self._places: dict[str, list[CallPlace]] = {}  # by the call
         self._counts = Counter[str]()  # of the present attempt
 
     def begin_attempt(self) -> None:
         """Begin again at the first place."""
+        self.attempts += 1
         self._counts.clear()
 
     def take_place(self, call: str) -> CallPlace:

@@ -28,6 +28,7 @@ PERMIT_SIGNAL: Final = f"{RESERVED_PREFIX}permit\t"
 PERMIT_STEP: Final = "permit: "
 CHILD_VERB: Final = "run"  # the first word in the name of a step that starts a child
 CRON: Final = "cron"  # the argument of the sleep of a `free_cron`: its expression and zone
+CRON_CHANGED: Final = "cron changed"  # the `detail` of a timer that has ended such a sleep early
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _END_OF_9999: Final = 253_402_300_799  # seconds since 1970; a `datetime` cannot be later
@@ -112,10 +113,11 @@ class Reaction:
         converted: For the position of such a wait, the encoded value that its type has made of the
             signal, if that is another one.
         set_aside: For the number of each signal that did not fit the type of its wait, the reason.
+        attempts: For readers: the number of each attempt that a `retry` has begun, but its first.
         patches: The names for which `free_patched` has first answered True.
         raises: Whether an operator has let the exceptions that nothing catches unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
-        retries: The positions at which an operator has granted a `retry` one more attempt.
+        granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         has_ended: Whether the program has ended.
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
@@ -126,10 +128,11 @@ class Reaction:
     received: dict[str, int] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     converted: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    attempts: list[int] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     raises: bool = False
     interrupts: bool = False
-    retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
+    granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
 
@@ -141,10 +144,11 @@ class Reaction:
             "received": self.received,
             "converted": self.converted,
             "set_aside": self.set_aside,
+            "attempts": self.attempts,
             "patches": self.patches,
             "raises": self.raises,
             "interrupts": self.interrupts,
-            "retries": self.retries,
+            "granted_retries": self.granted_retries,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
         }

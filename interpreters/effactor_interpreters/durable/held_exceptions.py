@@ -88,7 +88,7 @@ class HeldException(NamedTuple):
         elif answer == "cancel":
             reaction.interrupts = True
         elif self.retry_position:
-            reaction.retries.append(self.retry_position)
+            reaction.granted_retries.append(self.retry_position)
         return event._replace(reaction=reaction.dumps())
 
     def dumps(self) -> str:

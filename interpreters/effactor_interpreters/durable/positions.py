@@ -58,6 +58,9 @@ class BranchOwner(Protocol):
         """Begin a timeout."""
         ...
 
+    def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that a fork was interrupted before its first turn."""
 
@@ -137,11 +140,13 @@ class NumberedBranch:
         """Begin a timeout."""
         return self._owner.begin_timeout(self, limited, seconds, expire)
 
-    def begin_attempt(self, *, is_first: bool) -> None:
+    def begin_attempt(self, program: Program[Any, Any, Any], *, is_first: bool) -> None:
         """Begin an attempt of a new `retry`, or else of the one whose attempt has ended last."""
         self.retry = RetriedCalls(self.retry) if is_first else self._last_retry
         assert self.retry is not None
         self.retry.begin_attempt()
+        if not is_first:
+            self._owner.retried(program, self.retry.attempts)
 
     def end_attempt(self) -> None:
         """End the innermost attempt."""

@@ -45,13 +45,12 @@ from effactor.errors import (
     Unencodable,
 )
 from effactor.programs._exits import Died, Interrupted, Succeeded
-from effactor.programs._names import name_of
-from effactor.programs._operation import Operation
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
-from effactor.programs._structure import is_program, on_build
+from effactor.programs._structure import on_build
 from effactor_interpreters.durable.events import (
+    CRON_CHANGED,
     EXIT_SIGNAL,
     FAILED,
     RESUMED,
@@ -73,7 +72,7 @@ from effactor_interpreters.durable.metrics import function_of
 from effactor_interpreters.durable.past_events import PastEvents
 from effactor_interpreters.durable.performer import LOG, causes_of, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.requests import Requests, derived
+from effactor_interpreters.durable.requests import Requests, derived, text_of_program
 from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
@@ -90,7 +89,6 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._exits import Exit
-    from effactor.programs._program import Program
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import EventKind
     from effactor_interpreters.durable.performer import StepOutcome
@@ -300,6 +298,8 @@ class Machine:
             rank = to_json(self.timers.rank_of(timer))
             what = f"timeout of {timer.seconds:g} s"
             self._feed_new(at, "timeout", timer.position, what, detail=rank)
+        elif timer.is_outdated:
+            self._feed_new(at, "timer", timer.position, "new cron expression", detail=CRON_CHANGED)
         else:
             self._feed_new(at, "timer", timer.position, timer.text)
 
@@ -451,9 +451,10 @@ class Machine:
     def _check_reaction(self) -> None:
         discard = self._discards.first_discard()
         if discard is not None:
+            text = text_of_program(discard.program)
             self.refuse(
                 f"line {discard.line} of {discard.file} builds the program "
-                f'`{_text_of(discard.program)}`, and does not run it; write "yield from" before it'
+                f'`{text}`, and does not run it; write "yield from" before it'
             )
         if self._problem is not None:
             return
@@ -718,12 +719,3 @@ def _detail_of(outcome: Exit[Any, Any]) -> str:
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
     return type(event.at) is float and type(event.body) is str and type(event.reaction) is str
-
-
-def _text_of(program: Program[Any, Any, Any]) -> str:
-    """Name a program by its innermost operation or do-block."""
-    while is_program(source := getattr(program, "source", None)):
-        program = source
-    if isinstance(program, Operation):
-        return program.describe()
-    return name_of(program)

@@ -136,8 +136,8 @@ class Judge:
 
     def repeats_attempt(self, position: str) -> bool:
         """Tell whether an operator has granted one more attempt to the `retry` that ends here."""
-        used = self._recorder.found.retries
-        if position not in self._recorder.stored.retries or position in used:
+        used = self._recorder.found.granted_retries
+        if position not in self._recorder.stored.granted_retries or position in used:
             return False
         used.append(position)
         return True

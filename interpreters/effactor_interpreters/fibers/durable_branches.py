@@ -62,7 +62,7 @@ class DurableBranch(Protocol):
         """Begin a timeout for the *limited* fiber, which calls *expire* when it fires."""
         ...
 
-    def begin_attempt(self, *, is_first: bool) -> None:
+    def begin_attempt(self, program: AnyProgram, *, is_first: bool) -> None:
         """Begin an attempt of a new `retry`, or else of the one whose attempt has ended last."""
 
     def end_attempt(self) -> None:

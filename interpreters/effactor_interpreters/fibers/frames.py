@@ -162,7 +162,7 @@ def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any
 def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any, Frame]:
     frames = (RETRY, node.function, frames)
     if fiber.branch is not None:
-        fiber.branch.begin_attempt(is_first=node.number == 1)
+        fiber.branch.begin_attempt(node.source, is_first=node.number == 1)
         frames = (DURABLE_ATTEMPT, fiber.branch, frames)
     return node.source, frames
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.engine import StartedRun
 from effactor_interpreters.durable.held_exceptions import HeldException, refusal_of
+from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import lock_run
 from effactor_interpreters.durable.sql.journal import (
     RunEnd,
@@ -150,6 +151,7 @@ def prune_some(before: float) -> Transaction[int]:
         yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
         yield from checkpoints.delete_of_runs(runs)
         yield from execute("DELETE FROM effactor_terminations WHERE run {IN $1}", runs)
+        yield from marks.delete_of_runs(runs)
         yield from execute("DELETE FROM effactor_signal_keys WHERE run {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE child {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE parent {IN $1}", runs)

@@ -33,6 +33,7 @@ from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.held_exceptions import RunRaised, refusal_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
+from effactor_interpreters.durable.run_steps import awaited_limits
 from effactor_interpreters.durable.state_machine import DAMAGED, TERMINATED
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
@@ -182,7 +183,7 @@ class TemporalEngine:
         return [] if worker is None else worker.machines()
 
     async def _review_runs(self, state: WorkerState) -> None:
-        """Find the waiting runs that this code makes stuck or mends, or whose timers it changes."""
+        """Find the waiting runs that this code makes stuck, fixes, or gives other timers or limits."""
         reviewed: set[str] = set()
         # The second look finds the runs that had started, but were not listed yet.
         for pause in 0, _LISTING_DELAY:
@@ -536,7 +537,10 @@ async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> Ru
 
 
 async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: WorkerState) -> bool:
-    """Tell whether this code gives a run other timers, makes it stuck, or gets it further."""
+    """Tell whether this code gives a run other timers, makes it stuck, or gets it further.
+
+    On the way, the limits for which the run waits get their sizes in this code.
+    """
     decider = Decider(run, worker, is_silent=True)
     try:
         machine = await decider.feed(workflow, time.time())
@@ -545,6 +549,9 @@ async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: Wor
     except RunStuck:
         return True
     else:
+        if worker.limits is not None:
+            for limit in awaited_limits(machine.open_operations()):
+                await worker.limits.resize(limit)
         alarm = None if workflow.last is None else workflow.last.alarm
         return workflow.held is not None or machine.timers.next_due() != alarm
     finally:
