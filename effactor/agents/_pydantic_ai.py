@@ -12,7 +12,10 @@ from typing_extensions import TypeVar, override
 from effactor._arguments import check_type, imported
 from effactor._lazy import lazy_module
 from effactor._quoting import quoted
+from effactor.actors._handler import handler
+from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
+from effactor.agents._begun_calls import BegunCalls
 from effactor.agents._events import CURRENT
 from effactor.agents._models import INCOMPLETE
 from effactor.errors import ModelFailed
@@ -41,6 +44,8 @@ class PydanticAgent(AgentActor[In, Out]):
 
     In a durable run, each call of the model or of a tool is a `checkpoint`. So a repeated task
     continues at the call that was in flight, and `step_key()` gives each tool call its own key.
+    If the repetition does not come to a tool call that was begun, the durable run is stuck. So it
+    is if the installed pydantic-ai lacks what a durable run needs.
     """
 
     agent: pydantic_agent.AbstractAgent[Any, Out]
@@ -132,40 +137,57 @@ class PydanticAgent(AgentActor[In, Out]):
             ModelFailed: If the last response was cut off by a limit of tokens or a content filter.
             CancelledError: If the run was cancelled in pydantic-ai, such as by `ctx.cancel()`.
             ValueError: In a durable run, if concurrent runs differ only in their options.
-            ImportError: In a durable run, if the installed pydantic-ai lacks what that needs.
             Exception: Any exception of pydantic-ai or of a tool.
         """
         given: dict[str, Any] = {"deps": self.deps, "infer_name": False, **options}
-        capabilities = [*(given.get("capabilities") or ()), *self._capabilities()]
-        options = {**given, "capabilities": capabilities}
+        _require_durable_release()
         try:
             with _scope_of_run(prompt, given):
+                begun_calls = _begun_calls()
+                capabilities = [
+                    *(given.get("capabilities") or ()),
+                    *self._capabilities(begun_calls),
+                ]
+                options = {**given, "capabilities": capabilities}
                 result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
         except _recent_exceptions("RunCancelled") as error:
             if isinstance(error, TimeoutError):
                 raise
             raise CancelledError(str(error)) from error
+        if begun_calls is not None:
+            await begun_calls.require_all_reached()
         response = result.response
         if response.finish_reason in INCOMPLETE:
             raise ModelFailed(str(response.model_name), *INCOMPLETE[response.finish_reason])
         return result
 
-    def _capabilities(self) -> list[object]:
+    @handler(Task)
+    @override
+    async def _perform(self, task: Task[In]) -> TaskResult[Out]:
+        begun_calls = _begun_calls()
+        if begun_calls is None:
+            return await super()._perform(task)
+        try:
+            result = await super()._perform(task)
+        except Exception:
+            await begun_calls.require_all_reached()
+            raise
+        await begun_calls.require_all_reached()
+        return result
+
+    def _capabilities(self, begun_calls: BegunCalls | None) -> list[object]:
         from pydantic_ai.capabilities import ProcessEventStream
 
-        from effactor.agents._pydantic_names import check_durable_names
         from effactor.agents._pydantic_tool_calls import ToolCallKeys
 
         has_subscriber = CURRENT.get() is not None
         streams = has_subscriber if self.streams is None else self.streams
         capabilities: list[object] = [ToolCallKeys(self.emit_progress if has_subscriber else None)]
-        scope = current_scope.get()
-        if scope is not None and scope.is_stored:
-            check_durable_names()
+        if begun_calls is not None:
             from effactor.agents._pydantic_durability import CheckpointDurability
 
-            handler = self._consume if streams else None
-            capabilities.append(CheckpointDurability(name="agent", event_stream_handler=handler))
+            consume = self._consume if streams else None
+            capabilities.append(CheckpointDurability(begun_calls, consume))
         elif streams:
             capabilities.append(ProcessEventStream[Any](self._forward))
         return capabilities
@@ -187,6 +209,25 @@ class PydanticAgent(AgentActor[In, Out]):
                 case _:
                     pass
             yield event
+
+
+def _require_durable_release() -> None:
+    """Make a durable run stuck if pydantic-ai does not fit: its program is not at fault."""
+    from effactor.agents._pydantic_names import why_not_durable
+
+    scope = current_scope.get()
+    if scope is not None and scope.work.records is not None:
+        reason = why_not_durable()
+        if reason is not None:
+            scope.work.records.refuse_step(reason)
+
+
+def _begun_calls() -> BegunCalls | None:
+    """Return the tool calls of the current scope; None outside of a durable run."""
+    scope = current_scope.get()
+    if scope is None or scope.work.records is None:
+        return None
+    return BegunCalls(scope, scope.work.records)
 
 
 @contextmanager

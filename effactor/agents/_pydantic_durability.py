@@ -7,6 +7,7 @@ Here each operation is a checkpoint. Their names are a file format, and a part o
   instructions, a new response could call a tool again that has had its effect.
 * A tool call is known by the tool's name and the arguments as the model has sent them. Validation
   may add defaults that differ each time, and a deployment may move the tool to another toolset.
+* A tool call has a mark before it, which a repetition must come to: see `_begun_calls.py`.
 * An output function is not stored, as its result may be of any type. It has a key by its number.
 * A response that was cut off is stored only when another call begins. So `retries` and `restart`
   ask again, perhaps with more tokens, and do not fail at the same response for good.
@@ -31,9 +32,11 @@ from effactor.programs._checkpoints import checkpoint
 
 if TYPE_CHECKING:
     from pydantic_ai import AbstractToolset, AgentRunResult, RunContext
-    from pydantic_ai.agent import AbstractAgent
+    from pydantic_ai.agent import AbstractAgent, EventStreamHandler
     from pydantic_ai.capabilities import WrapRunHandler
     from pydantic_ai.models import Model
+
+    from effactor.agents._begun_calls import BegunCalls
 
 _NO_CONFIG: Final = durable_exec.RoleBasedOperationConfig[None](
     model=None, event=None, capability=None, tool=None
@@ -91,6 +94,10 @@ class _CheckpointNamer(durable_exec.JournalOperationNamer):
 
 @final
 class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
+    def __init__(self, toolset: str, begun_calls: BegunCalls) -> None:
+        super().__init__(namer=_CheckpointNamer(toolset), config=_NO_CONFIG)
+        self._begun_calls = begun_calls
+
     @override
     async def execute(
         self,
@@ -103,11 +110,15 @@ class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
     ) -> object:
         if isinstance(operation_id, durable_exec.EventStreamHandlerId):
             return await body()  # our handler takes only text, which comes inside of a request
+        if isinstance(operation_id, durable_exec.ToolsetCallToolId):
+            await self._begun_calls.mark(name)
         is_request = isinstance(operation_id, durable_exec.ModelRequestId)
         is_executed = False
 
         async def call() -> object:
             nonlocal is_executed
+            if is_request:
+                await self._begun_calls.require_all_reached()
             is_executed = True
             result = await body()
             if is_request and _response_in(result).get("finish_reason") in INCOMPLETE:
@@ -177,6 +188,12 @@ class CheckpointDurability(_AnyModelOrToolset):
         codec=durable_exec.JSON_CODEC,
     )
 
+    def __init__(
+        self, begun_calls: BegunCalls, event_stream_handler: EventStreamHandler[Any] | None
+    ) -> None:
+        super().__init__(name="agent", event_stream_handler=event_stream_handler)
+        self._begun_calls = begun_calls
+
     @property
     @override
     def in_durable_context(self) -> bool:
@@ -184,7 +201,7 @@ class CheckpointDurability(_AnyModelOrToolset):
 
     @override
     def get_durable_operation_backend(self) -> _CheckpointBackend:
-        return _CheckpointBackend(namer=_CheckpointNamer(self.toolset_name), config=_NO_CONFIG)
+        return _CheckpointBackend(self.toolset_name, self._begun_calls)
 
     @override
     async def wrap_run(

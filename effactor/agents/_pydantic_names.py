@@ -40,18 +40,15 @@ DURABLE_NAMES: Final = (
 """What `_pydantic_durability.py` uses or overrides of `pydantic_ai.durable_exec`."""
 
 
-def check_durable_names() -> None:
-    """Refuse a pydantic-ai that lacks one. Without this, a renamed method is silently not called.
-
-    Raises:
-        ImportError: If a name is missing.
-    """
+def why_not_durable() -> str | None:
+    """Name one that is missing, or return None. A renamed method would silently not be called."""
     for name in DURABLE_NAMES:
         try:
             pkgutil.resolve_name(f"pydantic_ai.durable_exec:{name}")
         except (ImportError, AttributeError):
-            raise ImportError(
-                f"PydanticAgent: a durable run needs pydantic_ai.durable_exec.{name}, which "
+            return (
+                f"a durable PydanticAgent needs pydantic_ai.durable_exec.{name}, which "
                 f"pydantic-ai {pydantic_ai.__version__} does not have; install a release that is "
                 "known to work: pip install 'pydantic-ai-slim>=2.82,<2.85'"
-            ) from None
+            )
+    return None

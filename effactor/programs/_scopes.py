@@ -25,7 +25,7 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Protocol, cast, final
 
 from effactor.errors import Failed, HandlerFailed
 from effactor.programs._exits import Died
@@ -84,6 +84,14 @@ class CheckpointRecords(Protocol):
 
     async def confirm(self) -> None:
         """Return only if a call may begin now."""
+
+    async def unreached(self, work: str) -> list[CheckpointId]:
+        """List the stored checkpoints of a work that the code has neither come to nor skipped."""
+        ...
+
+    def refuse_step(self, reason: str) -> NoReturn:
+        """Leave the step without an outcome, so that its run is stuck for this reason."""
+        ...
 
 
 class _Raised(NamedTuple):

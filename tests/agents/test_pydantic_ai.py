@@ -19,7 +19,7 @@ from typing_extensions import override
 import effactor.agents
 from effactor import ActorSystem, Do, HandlerFailed, program
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent
-from effactor.errors import ModelFailed
+from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import QuorumResult, agent, check
 from effactor.interpreters import Durable, explore, simulate
 from effactor.moa import moa_layer, moa_tree
@@ -255,10 +255,13 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
 
     @program
     def greet() -> Do[str, Exception]:
-        return (yield from agent(Greeter).to_program("Hello"))
+        try:
+            return (yield from agent(Greeter).to_program("Hello"))
+        except Exception:
+            return "the program has seen a fault of the deployment"
 
     async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
-        with pytest.raises(ImportError, match="a durable run needs") as raised:
+        with pytest.raises(RunStuck, match="a durable PydanticAgent needs") as raised:
             await durable.run(greet(), id="r")
     assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
     assert raised.match("pip install 'pydantic-ai-slim")

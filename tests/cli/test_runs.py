@@ -417,7 +417,7 @@ def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
         assert not_covered.startswith("not covered: what lies ahead")
     shop.write("changed.py", ORDERS.replace("abs, -1", "abs, -2"))
     line, _ = lines(shop, "check shop.db changed", status=1)
-    assert line.startswith("the run 'waiting' is stuck: at position 1 its journal has")
+    assert line.startswith("the run 'waiting' is stuck: at event 2 its journal has")
     assert [run["id"] for run in data(shop, "check shop.db changed", status=1)] == ["waiting"]
     assert sql("SELECT state FROM runs WHERE id = 'waiting'") == [("running",)]
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sys
 import time
 from dataclasses import dataclass, make_dataclass
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, Book, Note, as_main, life, outsider, process, simulated, slow
+from lives import DAY, SUSPENDED, Book, Note, as_main, life, outsider, process, simulated, slow
 from typing_extensions import override
 
 from effactor import (
@@ -41,6 +42,9 @@ from effactor.interpreters import Durable, dry_run
 from effactor.programs import Again, free_patched, never, step_key
 from effactor.schedules import exponential, recurs, spaced
 from effactor.topics import free_publish, topic
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 def call(number: int) -> Program[str]:
@@ -99,6 +103,12 @@ def with_uuid(*before: Program[Any]) -> Program[Any]:
     return drawn
 
 
+def forked(first: Program[Any], second: Program[Any]) -> Program[Any, Any]:
+    return first.fork().bind(
+        lambda one: second.fork().bind(lambda two: one.join().then(two.join()))
+    )
+
+
 def expired(seconds: float) -> Program[Any]:
     return free_signal("never").timeout(seconds).attempt().then(call(0))
 
@@ -148,7 +158,7 @@ async def test_a_run_continues_after(change: str) -> None:
 
 
 STUCK: dict[str, tuple[Any, Any, str]] = {
-    "inserted": (ONE, call(0).then(ONE), r"0 its journal has `call str\(1\)`, .* `call str\(0\)`"),
+    "inserted": (ONE, call(0).then(ONE), r"1 its journal has `call str\(1\)`, .* `call str\(0\)`"),
     "removed": (ONE, pure(None), r"`call str\(1\)`, but this code begins `gather`"),
     "changed": (ONE, call(9), r"begins `call str\(9\)`; restore the code, .* free_patched"),
     "changed in flight": (IN_FLIGHT, free_call(slow, "b", DAY), r"begins `call slow\('b'"),
@@ -168,7 +178,14 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
     "fewer attempts": (REFUSED.retry(2), REFUSED.retry(1), r"has `call int\('x'\)`"),
     "branches swapped": (zip_(leg("a"), leg("b")), zip_(leg("b"), leg("a")), "exchanged"),
     "items swapped": (traverse("ab", lambda _: ONE), traverse("ba", lambda _: ONE), "exchanged"),
-    "branch added": (gather(PAIR), gather([*PAIR, ONE]), "0.2.0 its journal has nothing"),
+    "forks swapped": (forked(leg("a"), leg("b")), forked(leg("b"), leg("a")), "exchanged"),
+    "inner branches swapped": (
+        zip_(gather([leg("a")]), gather([leg("b")])),
+        zip_(gather([leg("b")]), gather([leg("a")])),
+        "exchanged",
+    ),
+    "items shifted": (traverse("ab", lambda _: ONE), traverse("xa", lambda _: ONE), "exchanged"),
+    "branch added": (gather(PAIR), gather([*PAIR, ONE]), "after event 0 its journal has nothing"),
     "gather to race": (gather(PAIR), race(*PAIR), "begins `race`"),
 }
 
@@ -188,6 +205,75 @@ async def test_a_run_is_stuck_after(change: str) -> None:
         await life(changed)
     assert performed == []
     assert await life(version(before.attempt())) == "done"
+
+
+@program
+def answer(name: str, seconds: float) -> Do[bool]:
+    return (yield from free_signal(name).timeout(seconds).attempt().map(bool))
+
+
+@program
+def in_rounds(make_round: Callable[[int], Program[Any, Any]]) -> Do[str, Any]:
+    for number in range(1, 6):
+        yield from make_round(number)
+    return "done"
+
+
+ROUNDS: dict[str, Callable[[float, int], Program[Any, Any]]] = {
+    "equal rounds": lambda seconds, _: gather([answer("legal", seconds), answer("finance", 60)]),
+    "growing rounds": lambda seconds, number: gather([answer("legal", seconds * number)]),
+    "forks": lambda seconds, _: forked(answer("legal", seconds), answer("legal", 60)),
+}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("kind", ROUNDS)
+@simulated
+async def test_a_tuned_argument_of_a_branch_in_a_loop_continues_and_so_does_its_rollback(
+    kind: str,
+) -> None:
+    old, new = (in_rounds(partial(ROUNDS[kind], seconds)) for seconds in (100, 50))
+    await life(old, 150)
+    assert await life(new, 130) == SUSPENDED
+    assert await life(new, 1) == SUSPENDED
+    assert await life(old) == "done"
+
+
+@simulated
+async def test_the_branches_that_a_version_adds_to_a_group_do_not_make_it_stuck() -> None:
+    def waiting(*lengths: float) -> Program[Any, Any]:
+        branches = [answer("legal", seconds) for seconds in lengths]
+        return gather(branches, concurrency=1).then(REST).then(pure("done"))
+
+    await life(waiting(10, 20, 10), 5)
+    await life(waiting(30, 40, 30), 200)
+    assert await life(waiting(30, 40, 30)) == "done"
+
+
+NUMBERED: dict[str, tuple[Any, Any, str]] = {
+    "step": (call(7), call(8), "call str -> '7'"),
+    "branch": (gather([SLOW, call(7)]), gather([SLOW, call(8)]), "call str -> '7'"),
+    "sleep": (free_sleep(1), call(8), "timer"),
+    "signal": (free_signal("go"), free_signal("stop"), "signal go -> 'now'"),
+    "timeout": (free_signal("never").timeout(1), free_signal("never"), "timeout -> no signal"),
+}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("kind", NUMBERED)
+@simulated
+async def test_check_gives_a_step_the_number_that_it_has_in_the_history(kind: str) -> None:
+    before, after, line = NUMBERED[kind]
+    old, new = (as_main(version(TWO, body.attempt())) for body in (before, after))
+    async with process(old) as durable:
+        await durable.start(old(), id="r")
+        await durable.signal("r", "go", "now")
+        await asyncio.sleep(60)
+    async with outsider(new) as durable:
+        reason = (await durable.check())["r"].reason
+        history = repr(await durable.history("r"))
+    [number] = re.findall(r"^at event (\d+) ", reason)
+    assert re.search(rf"(?m)^ *{number} .*  {line}", history)
 
 
 @simulated

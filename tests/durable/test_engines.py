@@ -328,7 +328,7 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
             await ticking(durable.run(new(), id=engine.id))
         status = await durable.status(engine.id)
         assert status.state == "stuck"
-        assert "at position 0.1.0 its journal has `call slow('b', 0)`" in status.reason
+        assert "its journal has `call slow('b', 0)`" in status.reason
         await durable.signal(engine.id, "go")
     old = version("a", "b")
     async with engine.outsider(old) as other:

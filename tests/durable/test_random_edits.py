@@ -5,13 +5,24 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
 
 import pytest
 from effort import scaled
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from lives import as_main, outsider, process
-from random_workflows import CHANGES, SIGNAL, TUNINGS, Node, Outside, edits_of, steady_workflows
+from random_workflows import (
+    CHANGES,
+    SIGNAL,
+    TUNINGS,
+    Node,
+    Outside,
+    edits_of,
+    looping_workflows,
+    steady_workflows,
+)
 
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate
@@ -19,7 +30,7 @@ from effactor.interpreters import Durable, simulate
 pytestmark = pytest.mark.search
 
 DEPLOY_TIMES = st.integers(0, 12).map(lambda seconds: seconds + 0.25)
-ENOUGH_SIGNALS = 30
+ENOUGH_SIGNALS = 40
 
 
 async def finish(durable: Durable) -> object:
@@ -84,6 +95,72 @@ def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
 
 
 @settings(max_examples=scaled(30), deadline=None)
-@given(steady_workflows(), DEPLOY_TIMES, st.data())
+@given(steady_workflows() | looping_workflows(has_equal_branches=False), DEPLOY_TIMES, st.data())
 def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObject) -> None:
     assert fate_of(old, data.draw(edits_of(old, TUNINGS)), at) != "stuck"
+
+
+class Deployment(NamedTuple):
+    """A version of a workflow, and for how long its process lives."""
+
+    workflow: Node
+    seconds: float
+
+
+@st.composite
+def deployments(draw: st.DrawFn) -> list[Deployment]:
+    """Draw a workflow and its later versions. Each is an edit of an earlier one, or a rollback."""
+    loops = looping_workflows(has_equal_branches=True)
+    versions = [
+        draw(st.one_of(loops, looping_workflows(has_equal_branches=False), steady_workflows()))
+    ]
+    for _ in range(draw(st.integers(1, 4))):
+        earlier = draw(st.sampled_from(versions))
+        edits = [edits_of(earlier, ["length", "log"]), edits_of(earlier, TUNINGS + CHANGES)]
+        versions.append(draw(st.one_of(*edits, st.just(earlier))))
+    lives = st.sampled_from([0.25, 1.25, 3.25, 6.25])
+    return [Deployment(workflow, draw(lives)) for workflow in versions]
+
+
+async def deploy_in_turn(versions: list[Deployment]) -> bool:
+    """Deploy each version, whatever `check` says. The last that it has passed must end the run."""
+    outside = Outside()
+    fitting = as_main(outside.program(versions[0].workflow))
+    async with outsider(fitting) as web:
+        await web.start(fitting(), id="r")
+    for workflow, seconds in versions:
+        main = as_main(outside.program(workflow))
+        async with outsider(main) as web:
+            if not await web.check():
+                fitting = main
+        async with process(main) as durable:
+            with suppress(LookupError):  # the run has ended
+                await durable.signal("r", SIGNAL)
+            await asyncio.sleep(seconds)
+        async with outsider(fitting) as web:
+            assert await web.check() == {}
+    async with process(fitting) as durable:
+        await finish(durable)
+    return True
+
+
+def assert_that_a_version_continues(versions: list[Deployment]) -> None:
+    ended = simulate(partial(deploy_in_turn, versions), jitter=0, max_delay=0)
+    if ended.error is not None:
+        raise ended.error
+    assert ended.value
+
+
+@settings(max_examples=25, deadline=None)
+@given(deployments())
+def test_the_last_version_that_has_passed_check_continues_a_run(versions: list[Deployment]) -> None:
+    assert_that_a_version_continues(versions)
+
+
+@pytest.mark.campaign
+@settings(max_examples=scaled(200), deadline=None)
+@given(deployments())
+def test_no_series_of_deployments_leaves_a_run_that_no_version_continues(
+    versions: list[Deployment],
+) -> None:
+    assert_that_a_version_continues(versions)

@@ -15,7 +15,8 @@ from uuid import UUID, uuid4
 
 import pytest
 from endpoints import served
-from lives import DAY, as_main, process
+from every_engine import on_every_engine
+from lives import DAY, Engine, as_main, process
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -53,13 +54,13 @@ from waiting import until
 
 from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal, pool, virtual
 from effactor.agents import AgentSystem, PydanticAgent, StreamEvent, Task
-from effactor.errors import ModelFailed
+from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import agent
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import checkpoint, step_key
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 
     from pydantic_ai import ModelMessage
 
@@ -305,6 +306,160 @@ async def test_a_deployment_may_change_prompt_instructions_model_toolset_and_str
     assert PROVIDER.calls == ["model 0", "pay 1", "model 1", "pay 2", "model 2"]
 
 
+def needing_approval(model: FunctionModel = TWO) -> Agent[Any, Any]:
+    tool = Tool(pay, requires_approval=True)
+    return Agent(model, tools=[tool], output_type=[str, DeferredToolRequests])
+
+
+def deploy_with_a_reviewer_in_the_step() -> None:
+    async def body(ours: Scripted) -> object:
+        result: Any = await ours.run("Pay.")
+        approvals = result.output.build_results(approve_all=True)
+        history = result.all_messages()
+        await ours.run(None, message_history=history, deferred_tool_results=approvals)
+        return None
+
+    deploy(needing_approval())
+    Scripted.body = body
+
+
+def deploy_with_an_approving_toolset() -> None:
+    toolset = FunctionToolset[Any]([pay]).approval_required()
+    deploy(Agent(TWO, toolsets=[toolset], output_type=[str, DeferredToolRequests]))
+
+
+def deploy_with_another_name() -> None:
+    model = scripted([1], [2], [1], tool="transfer")
+    deploy(Agent(model, tools=[Tool(pay, name="transfer")], retries=5))
+
+
+def deploy_with_another_parameter() -> None:
+    async def pay_from(invoice: int, account: str) -> str:
+        return await pay(invoice) + account
+
+    deploy(Agent(TWO, tools=[Tool(pay_from, name="pay")], retries=5))
+
+
+def deploy_without_a_run() -> None:
+    Scripted.body = lambda _: asyncio.sleep(0)
+
+
+PASSING_BY: dict[str, Callable[[], None]] = {
+    "requires_approval": lambda: deploy(needing_approval()),
+    "a reviewer in the step": deploy_with_a_reviewer_in_the_step,
+    "an approving toolset": deploy_with_an_approving_toolset,
+    "an exception": lambda: deploy(Agent(TWO, tools=[Tool(pay, requires_approval=True)])),
+    "another name": deploy_with_another_name,
+    "another parameter": deploy_with_another_parameter,
+    "no run": deploy_without_a_run,
+}
+
+
+@pytest.mark.parametrize("change", PASSING_BY)
+async def test_an_agent_that_passes_by_its_tool_calls_is_stuck_until_a_rollback(
+    change: str,
+) -> None:
+    deploy(Agent(TWO, tools=[pay]))
+    await suspend()
+    PASSING_BY[change]()
+    with pytest.raises(RunStuck, match=r"not come to 2 of the tool calls .*\['tool pay'\]"):
+        await finish()
+    deploy(Agent(TWO, tools=[pay]))
+    assert await finish() == ("[paid 1, paid 2]", 3, 2)
+    assert PROVIDER.calls == ["model 0", "pay 1", "model 1", "pay 2", "model 2"]
+
+
+async def pay_and_hang(invoice: int) -> str:
+    receipt = await pay(invoice)
+    if PROVIDER.hangs:
+        PROVIDER.is_hanging = True
+        await asyncio.sleep(DAY)
+    return receipt
+
+
+@on_every_engine
+async def test_a_tool_call_that_was_in_flight_must_be_reached_too(engine: Engine) -> None:
+    original = Agent(scripted([1]), tools=[Tool(pay_and_hang, name="pay")])
+    PROVIDER.reset()
+    PROVIDER.hangs = True
+    deploy(original)
+    async with engine.process(main) as durable:
+        await durable.start(main(), id=engine.id)
+        await until(lambda: PROVIDER.is_hanging)
+    PROVIDER.hangs = False
+
+    deploy(needing_approval())
+    with pytest.raises(RunStuck, match="not come to 1 of the tool calls"):
+        await engine.finish(main)
+
+    deploy(original)
+    async with engine.process(main) as durable:
+
+        async def has_succeeded() -> bool:
+            return (await durable.status(engine.id)).state == "succeeded"
+
+        await until(has_succeeded)
+    assert list(PROVIDER.paid.values()) == [1]
+
+
+async def test_a_retry_may_come_to_the_tool_calls_that_its_first_attempt_has_not() -> None:
+    failures = [ConnectionError()]
+
+    def instructions() -> str:
+        if failures:
+            raise failures.pop()
+        return "Be brief."
+
+    deploy(Agent(TWO, tools=[pay]))
+    await suspend()
+    deploy(Agent(TWO, tools=[pay], instructions=instructions))
+    Scripted.retries = 1
+    assert await finish() == ("[paid 1, paid 2]", 3, 2)
+
+
+async def test_the_tool_calls_in_a_skipped_checkpoint_need_not_be_reached() -> None:
+    async def pay_all(ours: Scripted) -> object:
+        return (await ours.run("Pay.")).output
+
+    async def body(ours: Scripted) -> object:
+        hangs = PROVIDER.hangs
+        PROVIDER.hangs = False
+        output = await checkpoint("pay all", lambda: pay_all(ours))
+        PROVIDER.hangs = hangs
+        await ours.run("Say goodbye.", model=scripted())
+        return output
+
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.body = body
+    await suspend()
+    assert await finish() == "[paid 1, paid 2]"
+
+
+async def test_a_run_may_ask_the_model_before_another_has_come_to_its_tool_calls() -> None:
+    async def body(ours: Scripted) -> object:
+        if not PROVIDER.hangs:
+            await asyncio.create_task(ours.run("Say hello.", model=scripted()))
+        return (await asyncio.create_task(ours.run("Pay."))).output
+
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.body = body
+    await suspend()
+    assert await finish() == "[paid 1, paid 2]"
+
+
+async def test_an_unsuitable_release_makes_a_run_stuck_until_it_is_replaced(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    deploy(Agent(TWO, tools=[pay]))
+    Scripted.retries = 1
+    with monkeypatch.context() as unsuitable:
+        unsuitable.delattr("pydantic_ai.durable_exec.replay_scope")
+        with pytest.raises(RunStuck, match=r"needs pydantic_ai\.durable_exec\.replay_scope"):
+            await finish()
+    assert PROVIDER.calls == []
+    assert await finish() == ("[paid 1, paid 2]", 3, 2)
+
+
 async def test_names_and_keys_are_a_file_format() -> None:
     def validate(_ctx: RunContext[Any], invoice: int) -> None:
         assert invoice == 1
@@ -314,7 +469,7 @@ async def test_names_and_keys_are_a_file_format() -> None:
     deploy(Agent(scripted([1]), toolsets=toolsets))
     await finish()
     listings = ["list tools of toolset 1", "list tools of toolset 2"]
-    names = [*listings, "model", "validate pay", "tool pay", *listings, "model"]
+    names = [*listings, "model", "validate pay", "begin tool pay", "tool pay", *listings, "model"]
     assert sorted(names_of_checkpoints()) == sorted(names)
 
     deploy(Agent(scripted([1]), tools=[pay]))
@@ -655,12 +810,58 @@ async def test_it_streams_for_a_subscriber_unless_it_is_told_otherwise(
     assert len(PROVIDER.chunks) == chunks
 
 
+@pytest.fixture
+def _example_of_the_guide(_reset: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Let `clerk` be imported. Its name in the guide is that of a module of billing, too."""
+    page = (Path(__file__).parents[2] / "docs/agents/durable-agents.md").read_text("utf-8")
+    Path("clerk.py").write_text(page.split("```")[1].removeprefix("python"), "utf-8")
+    monkeypatch.setattr(sys, "path", [str(Path.cwd()), *sys.path])
+    yield
+    sys.modules.pop("clerk", None)
+
+
+@pytest.mark.usefixtures("_example_of_the_guide")
+@pytest.mark.parametrize("second", [9000, 200])
+async def test_in_the_example_of_the_guide_a_double_click_approves_one_call(
+    second: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    signals: list[str] = []
+
+    async def show_to_reviewer(_call: object, signal: str) -> None:
+        signals.append(signal)
+
+    async def with_one_id(messages: list[ModelMessage], _: object) -> ModelResponse:
+        unpaid = [200, second][len(messages) // 2 :]
+        if not unpaid:
+            return ModelResponse([TextPart("Done.")])
+        return ModelResponse([ToolCallPart("pay", {"euros": unpaid[0]}, "call_0")])
+
+    monkeypatch.delenv("MODEL", raising=False)
+    example = import_module("clerk")
+    monkeypatch.setattr(example, "show_to_reviewer", show_to_reviewer)
+    monkeypatch.setattr(example.Clerk.agent, "model", FunctionModel(with_one_id))
+    async with process(example.settle) as durable:
+        await durable.start(example.PAY_ALL, id="r")
+        await until(lambda: len(signals) == 1)
+        for _click in range(2):
+            await durable.signal("r", signals[0], True)
+        await until(lambda: len(signals) == 2)
+        await durable.signal("r", signals[1], False)
+        assert await durable.result("r") == "Done."
+    assert list(example.bank.values()) == [200]
+
+
+@pytest.mark.usefixtures("_example_of_the_guide")
+def test_in_the_example_of_the_guide_an_approval_fits_no_other_arguments() -> None:
+    name = import_module("clerk").approval_name
+    small, large = (ToolCallPart("pay", {"euros": euros}, "call_0") for euros in (200, 9000))
+    assert name(1, small) != name(1, large)
+
+
+@pytest.mark.usefixtures("_example_of_the_guide")
 async def test_the_example_of_the_guide_takes_a_compatible_endpoint(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    page = (Path(__file__).parents[2] / "docs/agents/durable-agents.md").read_text("utf-8")
-    # Not its name in the guide, which the example of billing has, too.
-    Path("clerk.py").write_text(page.split("```")[1].removeprefix("python"), "utf-8")  # noqa: ASYNC240
     choice = {"index": 0, "message": {"role": "assistant", "content": "Nothing is due."}}
     answer = {"id": "1", "object": "chat.completion", "created": 1, "model": "small"}
     answer_text = json.dumps({**answer, "choices": [{**choice, "finish_reason": "stop"}]})
@@ -668,11 +869,9 @@ async def test_the_example_of_the_guide_takes_a_compatible_endpoint(
         monkeypatch.setenv("MODEL", "openai-chat:small")
         monkeypatch.setenv("OPENAI_BASE_URL", endpoint.url)
         monkeypatch.setenv("OPENAI_API_KEY", "none")
-        monkeypatch.setattr(sys, "path", [str(Path.cwd()), *sys.path])
         example = import_module("clerk")
         async with example.Clerk.agent, process(example.settle) as durable:
             assert await durable.run(example.PAY_ALL, id="r") == "Nothing is due."
-    del sys.modules["clerk"]
 
 
 def test_wrong_uses_are_refused_at_once() -> None:

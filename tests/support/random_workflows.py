@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 NEVER = 1e7  # seconds that no workflow takes
 SIGNAL = "go"
+ROUNDS = 3  # of a loop
 
 
 @dataclass(frozen=True)
@@ -114,6 +115,9 @@ class Outside:
             case "sequence":
                 for part in parts:
                     given = yield from _run(self, part, given)
+            case "loop":
+                for _ in range(ROUNDS):
+                    yield from _run(self, parts[0], given)
             case "gather":
                 branches = [self._caught(part, given) for part in parts]
                 results = yield from gather(branches, concurrency=node.concurrency)
@@ -174,6 +178,24 @@ def _labelled(node: Node, numbers: Iterator[int]) -> Node:
 def steady_workflows() -> st.SearchStrategy[Node]:
     """Workflows whose results and effects do not depend on how long anything takes."""
     return _trees([*_LEAVES, "signal"], ["fork", "saga", "ensure"], st.just(NEVER))
+
+
+def looping_workflows(*, has_equal_branches: bool) -> st.SearchStrategy[Node]:
+    """Steady workflows that run branches in a loop. A branch's call has its node as an argument."""
+    kinds = st.sampled_from(["sleep", "sleep", "expired wait", "step", "signal"])
+    leaf = st.builds(Node, kinds, seconds=st.sampled_from([1, 2, 2.5, 3.5]))
+
+    def composed(nodes: st.SearchStrategy[Node]) -> st.SearchStrategy[Node]:
+        several = st.lists(nodes, min_size=2, max_size=3).map(tuple)
+        limits = st.sampled_from([None, 1])
+        return st.one_of(
+            st.builds(Node, st.just("gather"), concurrency=limits, parts=several),
+            st.builds(Node, st.just("fork"), parts=st.tuples(nodes, nodes)),
+        )
+
+    rounds = composed(st.one_of(leaf, leaf, composed(leaf)))
+    loops = st.builds(Node, st.just("loop"), parts=st.tuples(rounds))
+    return loops if has_equal_branches else loops.map(lambda loop: _labelled(loop, count()))
 
 
 def racing_workflows() -> st.SearchStrategy[Node]:

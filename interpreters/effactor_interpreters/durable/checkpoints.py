@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
 from effactor._quoting import quoted
 from effactor.errors import StoreFailed, Undecodable, Unencodable
+from effactor.programs._scopes import CheckpointId
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
 from effactor_interpreters.storage.transactions import as_text
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
-    from effactor.programs._scopes import CheckpointId
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
@@ -112,10 +112,7 @@ class StepCheckpoints:
                 "thread; write await checkpoint(name, asyncio.to_thread, function) in an async def"
             )
         self._stop_if_ended()
-        if checkpoint.work not in self._stored:
-            listed = await self._retrying(partial(self._table.listed, checkpoint.work))
-            # Another task of the step may have listed them meanwhile, and stored more since.
-            self._stored.setdefault(checkpoint.work, {each.path: each for each in listed})
+        await self._list(checkpoint.work)
         self._reached.add(checkpoint.path)
         if checkpoint.path in self._stored[checkpoint.work]:
             body = await self._retrying(partial(self._table.read, checkpoint.work, checkpoint.path))
@@ -152,16 +149,20 @@ class StepCheckpoints:
         await self._retrying(self._table.check_owner)
         self._stop_if_ended()
 
+    async def unreached(self, work: str) -> list[CheckpointId]:
+        """List the stored checkpoints of a work that the code has neither come to nor skipped."""
+        if self.has_ended:  # a handler has outlived its step, which needs no outcome of it
+            return []
+        await self._list(work)
+        return self._unreached(work)
+
+    def refuse_step(self, reason: str) -> NoReturn:
+        """Leave the step without an outcome, so that its run is stuck for this reason."""
+        self._stop(StepStuck(f"the step `{self._step.text}` cannot continue: {reason}"))
+
     def warn_of_unreached(self) -> None:
         """Tell of stored checkpoints that a step has not come to, although it has succeeded."""
-        # A checkpoint inside of one that was skipped cannot have been reached.
-        names = [
-            checkpoint.name
-            for of_work in self._stored.values()
-            for checkpoint in of_work.values()
-            if checkpoint.path not in self._reached
-            if not checkpoint.within or checkpoint.within in self._called
-        ]
+        names = [checkpoint.name for work in self._stored for checkpoint in self._unreached(work)]
         if names:
             _LOG.warning(
                 "the step %s, `%s`, was repeated and has not come to %d of its stored checkpoints, "
@@ -172,6 +173,21 @@ class StepCheckpoints:
                 len(names),
                 quoted(sorted(set(names))[:_SHOWN_NAMES]),
             )
+
+    async def _list(self, work: str) -> None:
+        if work not in self._stored:
+            listed = await self._retrying(partial(self._table.listed, work))
+            # Another task of the step may have listed them meanwhile, and stored more since.
+            self._stored.setdefault(work, {each.path: each for each in listed})
+
+    def _unreached(self, work: str) -> list[CheckpointId]:
+        # A checkpoint inside of one that was skipped cannot have been reached.
+        return [
+            CheckpointId(work, *checkpoint)
+            for checkpoint in self._stored[work].values()
+            if checkpoint.path not in self._reached
+            if not checkpoint.within or checkpoint.within in self._called
+        ]
 
     def _described(self, checkpoint: CheckpointId) -> str:
         return f"the checkpoint {quoted(checkpoint.name)} of the step `{self._step.text}`"

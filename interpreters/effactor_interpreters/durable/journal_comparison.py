@@ -4,6 +4,9 @@ The rule: **at each event, a replay must begin exactly what the journal has begu
 position. It must cancel the same things, give each signal to the same wait, and must not end.**
 Otherwise the run is stuck. A reaction that is not settled is a lower bound: code may add to it.
 
+Invariant: what a version of the code adds to a journal never makes that version stuck. So the last
+version that has continued a run can always replay it.
+
 Rejected:
 
 * Keys made of a step's content. Swapped equal steps exchanged their outcomes, and a step that was
@@ -12,6 +15,8 @@ Rejected:
   exception in new code ran their compensations.
 * Comparing the whole journal at once. A step that began later than its stored outcome came would be
   performed again.
+* Calling a branch exchanged if the journal has its call anywhere else. With a tuned argument, the
+  next round of a loop stored that call, and then neither the new code nor the old one fitted.
 """
 
 from __future__ import annotations
@@ -20,6 +25,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction
+from effactor_interpreters.durable.positions import may_be_concurrent
 from effactor_interpreters.storage.values import is_same_digest
 
 if TYPE_CHECKING:
@@ -40,10 +46,9 @@ class Difference(NamedTuple):
     stored: str
     found: str
 
-    def describe(self) -> str:
+    def describe(self, place: str) -> str:
         """Say it in a sentence, with the way out."""
-        where = f"at position {self.position} " if self.position else ""
-        return f"{where}its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
+        return f"{place} its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
 
 
 class _BranchStart(NamedTuple):
@@ -52,6 +57,35 @@ class _BranchStart(NamedTuple):
     name: str
     digest: str
     branch: str
+
+
+@final
+class _ChangedBranches:
+    """The branches that begin as in the journal, but are another call in this code.
+
+    That is harmless, unless a call has moved from one branch to a concurrent one, which would get
+    its outcomes. A branch that this code has stored is not changed, so it never counts.
+    """
+
+    def __init__(self) -> None:
+        self._forks: set[str] = set()
+        # The latest position that each call has left, and to which it has come.
+        self._left: dict[_BranchStart, str] = {}
+        self._entered: dict[_BranchStart, str] = {}
+
+    def has_moved(self, stored: JournalEntry, found: JournalEntry) -> bool:
+        """Learn of a replayed entry; tell whether it shows that a call has moved."""
+        if stored.kind == "fork":
+            self._forks.add(stored.position)
+        if stored.branch == found.branch:
+            return False
+        position = stored.position
+        others = [self._entered.get(_start_of(stored)), self._left.get(_start_of(found))]
+        if stored.branch:
+            self._left[_start_of(stored)] = position
+        if found.branch:
+            self._entered[_start_of(found)] = position
+        return any(other and may_be_concurrent(other, position, self._forks) for other in others)
 
 
 @final
@@ -66,6 +100,7 @@ class ReactionRecorder:
     def __init__(self, journal: Sequence[JournalEvent]) -> None:
         self._journal = journal
         self._event = journal[0]
+        self._changed_branches = _ChangedBranches()
         self._swapped: JournalEntry | None = None
         self._patches: dict[str, bool] = {}
         self.stored: Reaction = Reaction()
@@ -84,8 +119,7 @@ class ReactionRecorder:
         self._journal = ()
         self.stored = _NO_REACTION
         self.found = Reaction()
-        # This clears the `cached_property`.
-        vars(self).pop("_branch_starts", None)
+        self._changed_branches = _ChangedBranches()
 
     # ------------------------------------------------------------ what the program does
 
@@ -100,9 +134,7 @@ class ReactionRecorder:
         """
         stored = self.stored.begun.get(entry.position)
         if stored is not None and _is_same(stored, entry):
-            # New code may make a branch another call. That is harmless, unless the journal has this
-            # call in another branch: the two would get each other's outcomes.
-            if entry.branch != stored.branch and _start_of(entry) in self._branch_starts:
+            if self._changed_branches.has_moved(stored, entry):
                 self._swapped = stored
             entry = stored
         elif described is not None:
@@ -134,12 +166,6 @@ class ReactionRecorder:
     def _stored_patches(self) -> list[str]:
         return [name for reaction in self._reactions_with("patches") for name in reaction.patches]
 
-    @cached_property
-    def _branch_starts(self) -> set[_BranchStart]:
-        reactions = self._reactions_with("branch")
-        entries = (entry for reaction in reactions for entry in reaction.begun.values())
-        return {_start_of(entry) for entry in entries if entry.branch}
-
     def _reactions_with(self, name: str) -> Iterator[Reaction]:
         """Decode only the few reactions that may have a field of this name."""
         marker = f'"{name}":'
@@ -167,6 +193,22 @@ class ReactionRecorder:
         if is_new or stored == found:
             return None
         return next(self._differences(texts, behavior), None)
+
+    def place_of(self, position: str) -> str:
+        """Say where a position is, by the number that `effactor runs show` and the page give it.
+
+        That is the number of the event at which it has ended. What has not ended has none.
+        """
+        current = self._event
+        if current.kind == "timeout" and current.key == position:
+            return f"at event {current.number}"
+        for event in self._journal[current.number :]:
+            if event.kind in {"step", "timer"} and event.key == position:
+                return f"at event {event.number}"
+        for reaction in self._reactions_with("received"):
+            if position in reaction.received:
+                return f"at event {reaction.received[position]}"
+        return f"after event {current.number}"
 
     def _differences(
         self, texts: Callable[[str], str], behavior: Callable[[], str]

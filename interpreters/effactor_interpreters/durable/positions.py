@@ -20,7 +20,7 @@ from effactor.programs._program import Block, FlatMap, Pure
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Container
 
     from effactor.errors import Timeout
     from effactor.programs._program import Program
@@ -139,6 +139,16 @@ def comes_before(first: str, second: str) -> bool:
             is_index_of_branch = depth % 2 == 1
             return not is_index_of_branch and int(one) < int(other)
     return False
+
+
+def may_be_concurrent(earlier: str, later: str, forks: Container[str]) -> bool:
+    """Tell whether what has begun at one position may still run when a later one begins."""
+    parts = earlier.split(".")
+    has_digest = not parts[0].isdigit() or not later.partition(".")[0].isdigit()
+    if has_digest or not comes_before(earlier, later):
+        return True
+    enclosing = (".".join(parts[:length]) for length in range(1, len(parts), 2))
+    return any(outer in forks and not later.startswith(f"{outer}.") for outer in enclosing)
 
 
 def _child(

@@ -78,8 +78,8 @@ class SignalValues:
             return value
         if was_received:
             raise UnusableSignal(
-                f"at position {position} it has received the {wait.describe()} of event "
-                f"{signal.number}, but now {reason}; declare a union with the old type"
+                f"at event {signal.number} it has received the {wait.describe()}, but now "
+                f"{reason}; declare a union with the old type"
             )
         if not is_quiet:
             LOG.error("the run %s has set aside the %s: %s", quoted(self._run), signal.what, reason)

@@ -407,7 +407,8 @@ class Machine:
             if self._last_raised is not None and self.outcome is None:
                 raised = f"raises {error_text(self._last_raised)}, and {difference.found}"
                 difference = difference._replace(found=raised)
-            self._problem = RunStuck(self.run, difference.describe(), *difference)
+            place = self._recorder.place_of(difference.position)
+            self._problem = RunStuck(self.run, difference.describe(place), *difference)
         elif self._recorder.found.has_ended:
             self._finish()
 

@@ -125,6 +125,14 @@ class RefusedCheckpoints:
         """Return a text that equal values share in all processes."""
         return encoding_of(self._answer.via.system).values.digest(value)
 
+    async def unreached(self, work: str) -> list[CheckpointId]:
+        """List nothing, as nothing is stored."""
+        return []
+
+    def refuse_step(self, reason: str) -> NoReturn:
+        """Fail the message: the step is in another process."""
+        raise RuntimeError(reason)
+
     async def load(self, checkpoint: CheckpointId) -> NoReturn:
         """Refuse a checkpoint. Each begins with this, so none comes to the methods below."""
         raise RuntimeError(
