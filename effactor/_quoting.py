@@ -121,6 +121,8 @@ def _without_shared(text: str) -> str:
 
 def printable(text: str) -> str:
     """Replace control characters, which a terminal would obey, by spaces. Keep newlines."""
+    if text.replace("\n", "").isprintable():  # the usual case, and much faster
+        return text
     return "".join(char if char.isprintable() or char == "\n" else " " for char in text)
 
 
@@ -214,7 +216,7 @@ def one_line(text: str, width: int) -> str:
     line = redacted(text)[: width + 1]  # cut first: a message may hold megabytes
     if "://" in line:
         line = _CREDENTIALS.sub("://***@", line)
-    if not line.isprintable():  # this check is much faster than `printable`
+    if not line.isprintable():
         line = printable(line).replace("\n", " ")
     return line if len(line) <= width else f"{line[: width - 3]}..."
 

@@ -144,11 +144,8 @@ class PydanticAgent(AgentActor[In, Out]):
         try:
             with _scope_of_run(prompt, given):
                 begun_calls = _begun_calls()
-                capabilities = [
-                    *(given.get("capabilities") or ()),
-                    *self._capabilities(begun_calls),
-                ]
-                options = {**given, "capabilities": capabilities}
+                theirs = given.get("capabilities") or ()
+                options = {**given, "capabilities": [*theirs, *self._capabilities(begun_calls)]}
                 result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
         except _recent_exceptions("RunCancelled") as error:
             if isinstance(error, TimeoutError):

@@ -12,12 +12,12 @@ from typing_extensions import override
 
 from effactor.errors import Undecodable
 from effactor.traces import Trace, TraceRecord
+from effactor_interpreters.durable.damage import is_time, reaction_in
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
     PERMIT_SIGNAL,
     SUCCEEDED,
     JournalEvent,
-    Reaction,
 )
 from effactor_interpreters.durable.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.sql.inbox import InboxItem
@@ -42,7 +42,7 @@ def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
     body = "" if event.kind in {"start", "restart"} else event.body
     value = _value(event.key, body)
     if step_name.startswith(TAKE_PERMIT) and event.detail == SUCCEEDED:
-        with suppress(Undecodable):  # a damaged journal is shown, too
+        with suppress(Undecodable, AttributeError, TypeError):  # a damaged journal is shown, too
             value = _permit_text(ticket_in(body).usable_at)
     return _line(event.at, event.kind, event.key, what, value)
 
@@ -62,6 +62,8 @@ def _permit_text(usable_at: float | None) -> str:
         return "waits in line"
     if not usable_at:
         return "granted"
+    if not is_time(usable_at):
+        return "granted, with a damaged time"
     return f"granted, usable from {datetime.fromtimestamp(usable_at, UTC):%F %T} UTC"
 
 
@@ -71,17 +73,15 @@ def _step_names(events: list[JournalEvent]) -> Iterator[str]:
     by_position: dict[str, str] = {}
     for event in events:
         yield by_position.get(event.key, "") if event.kind == "step" else ""
-        with suppress(ValueError):  # a damaged journal is shown, too
-            for step in Reaction.loads(event.reaction).begun.values():
-                by_position[step.position] = step.name
+        for step in reaction_in(event.reaction).begun.values():
+            by_position[step.position] = step.name
 
 
 def lines_of_events(events: list[JournalEvent]) -> list[JournalLine]:
     """Describe the events of a journal, and mark the signals that did not fit their wait."""
     reasons: dict[str, str] = {}  # by the number of the signal's event
     for event in events:
-        with suppress(ValueError):  # a damaged journal is shown, too
-            reasons |= Reaction.loads(event.reaction).set_aside
+        reasons |= reaction_in(event.reaction).set_aside
     lines: list[JournalLine] = []
     for event, step_name in zip(events, _step_names(events), strict=True):
         reason = reasons.get(str(event.number))

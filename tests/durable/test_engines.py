@@ -329,6 +329,7 @@ async def test_a_run_that_does_not_fit_is_stuck_until_the_code_fits(engine: Engi
         status = await durable.status(engine.id)
         assert status.state == "stuck"
         assert "its journal has `call slow('b', 0)`" in status.reason
+        assert status.reason.startswith("at event ")
         await durable.signal(engine.id, "go")
     old = version("a", "b")
     async with engine.outsider(old) as other:

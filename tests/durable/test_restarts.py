@@ -97,7 +97,7 @@ async def test_a_run_can_be_replayed_after_its_restart() -> None:
 async def test_mended_code_may_change_the_failed_step_but_no_earlier_one() -> None:
     provider = Provider("wrong")
     await failed(provider.step("charge").then(provider.step("wrong")))
-    with pytest.raises(RunStuck, match="at position 0"):
+    with pytest.raises(RunStuck, match="its journal has"):
         await restarted(provider.step("other").then(provider.step("right")))
     await life(provider.step("charge").then(gather([provider.step("a"), provider.step("b")])))
     assert sorted(provider.effects) == ["a", "b", "charge"]
@@ -370,7 +370,7 @@ async def test_result_says_that_a_run_is_stuck_also_without_entering() -> None:
     await life(free_sleep(DAY), 1)
     await failed(free_signal("go"), RunStuck)
     async with outsider() as other:
-        with pytest.raises(RunStuck, match="at position 0"):
+        with pytest.raises(RunStuck, match="its journal has"):
             await other.result("r")
 
 

@@ -230,7 +230,7 @@ async def test_a_run_is_stuck_if_what_it_has_received_no_longer_fits() -> None:
     await receive(waiting_for(int | str), "five", 5)
     async with outsider(as_main(waiting_for(int))) as durable:
         assert list(await durable.check()) == ["r"]
-    with pytest.raises(RunStuck, match="received the signal 'go' of event 1, but now it does not"):
+    with pytest.raises(RunStuck, match="at event 1 it has received the signal 'go', but now it"):
         await life(waiting_for(int))
     assert await life(waiting_for(int | str)) == "five"
 

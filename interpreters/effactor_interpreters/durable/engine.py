@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, final
 
 from effactor._quoting import quoted
 from effactor.errors import AskFailed, RunStuck, Undecodable
@@ -32,6 +33,12 @@ if TYPE_CHECKING:
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 
+# These can take quadratic time: by dividing huge numbers, or by keys that all have one hash.
+_COSTLY_TO_DECODE: Final = re.compile(
+    r'"\$(?:Fraction|range|set|frozenset|dict|OrderedDict|Counter|defaultdict)"'
+)
+_LONGEST_COSTLY_PROGRESS: Final = 64 << 10  # characters
+
 
 @final
 @dataclass(frozen=True, slots=True)
@@ -48,7 +55,8 @@ class RunStatus:
         waits: What it waits for, as texts; at most 20.
         reason: Why it is stuck or has failed; otherwise empty.
         progress: The value of its latest `free_progress`, or None. If this process lacks a class
-            of that value, it is a text.
+            of that value, it is a text. So is a value of over 64 KiB that has a part which can be
+            slow to decode: a set, a fraction, a range, or a mapping that is no plain JSON object.
         unread_signals: The names of the signals that it has got and not read; at most 20. A name
             that stays here is often misspelled.
     """
@@ -242,6 +250,8 @@ def decode_progress(body: str | None, values: Values) -> object:
     """Return the value for `RunStatus.progress`."""
     if body is None:
         return None
+    if len(body) > _LONGEST_COSTLY_PROGRESS and _COSTLY_TO_DECODE.search(body):
+        return shown(body)
     try:
         return values.loads(body)
     except Undecodable:

@@ -26,6 +26,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor.coordination._limit import Limit
+from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
@@ -307,7 +308,7 @@ def waits(now: float, scope: str = "") -> Transaction[LimitWaits]:
     beyond = scope + _LAST_CHARACTER
     of_other_scope = "" if scope else "%\t%"  # a scope ends with a tab, and no name has one
     [[total, oldest]] = yield from execute(_WAITS, now, scope, beyond, of_other_scope)
-    return LimitWaits(total, max(now - oldest, 0.0)) if total else LimitWaits()
+    return LimitWaits(total, max(now - oldest, 0.0) if is_time(oldest) else 0.0)
 
 
 def mark_announced(ticket: str) -> Transaction[None]:

@@ -19,14 +19,22 @@ from effactor._fields import shown_fields
 from effactor._quoting import class_of, quoted
 
 _LONGEST_TEXT: Final = 1000  # characters of a value for which JSON has no form
+_LARGEST_INTEGER: Final = 10**_LONGEST_TEXT  # Python refuses to write much larger ones in decimal
+_MAX_DEPTH: Final = 100  # pydantic refuses to write much deeper JSON
 
 
 def plain_json(value: Any) -> object:
     """Convert a value to JSON data. A part for which JSON has no usual form becomes its repr."""
+    return _plain(value, _MAX_DEPTH)
+
+
+def _plain(value: Any, depth: int) -> object:
+    if depth == 0:
+        return "..."
     cls = class_of(value)
     if issubclass(cls, Enum):
-        return plain_json(value.value)
-    if value is None or issubclass(cls, int):
+        return _plain(value.value, depth)
+    if value is None or (issubclass(cls, int) and abs(value) < _LARGEST_INTEGER):
         return cast("object", value)
     if issubclass(cls, float) and math.isfinite(value):
         return float(value)
@@ -39,13 +47,13 @@ def plain_json(value: Any) -> object:
     if declared_fields(cls) is not None:
         fields = shown_fields(value)  # None if the class has its own repr, which may hide some
         if fields is not None:
-            return plain_json(dict(fields))
+            return _plain(dict(fields), depth)
     elif issubclass(cls, dict):
-        return {_key(key): plain_json(item) for key, item in value.items()}
+        return {_key(key): _plain(item, depth - 1) for key, item in value.items()}
     elif issubclass(cls, list | tuple | deque):
-        return [plain_json(item) for item in value]
+        return [_plain(item, depth - 1) for item in value]
     elif issubclass(cls, set | frozenset):
-        return sorted(map(plain_json, value), key=repr)
+        return sorted((_plain(item, depth - 1) for item in value), key=repr)
     return plain_json(quoted(value, _LONGEST_TEXT))
 
 

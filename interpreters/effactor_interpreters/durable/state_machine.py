@@ -40,6 +40,7 @@ from effactor.programs._runs import ReportProgress
 from effactor.programs._scopes import PROGRAM_BODY, current_scope
 from effactor.programs._signals import is_reserved
 from effactor.programs._structure import is_program, on_build
+from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
     EXIT_SIGNAL,
@@ -83,7 +84,7 @@ if TYPE_CHECKING:
 
 DAMAGED: Final = "its journal is damaged; restore the file, or cancel the run by force"
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
-_SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError)
+_SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
 _SLICE_EVENTS: Final = 150
 _SLICE_BYTES: Final = 200_000
@@ -585,7 +586,8 @@ class Machine:
 
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
-    return type(event.at) is float and type(event.body) is str and type(event.reaction) is str
+    has_texts = type(event.key) is str and type(event.body) is str and type(event.reaction) is str
+    return has_texts and is_time(event.at)
 
 
 def _text_of(program: Program[Any, Any, Any]) -> str:

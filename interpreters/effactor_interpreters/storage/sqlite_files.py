@@ -106,10 +106,19 @@ def connect(path: str, *, like: str | None = None) -> FileConnection:
     connection = sqlite3.connect(
         path, timeout=0, isolation_level=None, check_same_thread=False, factory=FileConnection
     )
+    connection.text_factory = _text_or_bytes
     if path != IN_MEMORY:
         connection.path = path
         watch_forks(connection)
     return connection
+
+
+def _text_or_bytes(data: bytes) -> str | bytes:
+    """Leave a damaged text to its reader. An error of SQLite would fail the whole commit."""
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data
 
 
 def refuse_if_inherited(path: str) -> None:

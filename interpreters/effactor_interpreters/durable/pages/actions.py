@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor.errors import Unencodable
 from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.damage import reaction_in
 from effactor_interpreters.durable.events import FAILED, FailurePoint, JournalEntry, JournalEvent
 from effactor_interpreters.durable.pages.one_run import RunRow, RunView, read_record
 from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.pages.timeline import reaction_in
 from effactor_interpreters.durable.restarts import find_cut
 from effactor_interpreters.durable.sql import journal
 from effactor_interpreters.storage import checkpoints

@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-import json
 import re
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._quoting import one_line, redacted
+from effactor_interpreters.durable.damage import difference_in, readable
+from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.positions import PAUSE
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import State
     from effactor_interpreters.storage.database import Database
 
 GROUPED_RUNS: Final = 1_000
 """Of each state, so many of the newest runs are grouped."""
 
 _LONGEST_CAUSE: Final = 200  # characters
+_LONGEST_REASON: Final = 4_000  # characters in which ids are replaced
 _RANDOM_ID: Final = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
 _ERROR_CLASS: Final = re.compile(r'\{"\$(?:failed|died)":\{"\$(?:[^"]*[:.])?(?P<name>\w+)"')
 _ORDER: Final = ("stuck", "failed", "running")
@@ -75,11 +76,13 @@ class RunInList(NamedTuple):
         """Why it is stuck, retries or has failed; otherwise empty."""
         if self.state == "running":
             return "" if self.attempt is None else _cause_of_retry(self.attempt)
-        stored: str = json.loads(self.difference)["stored"] if self.difference else ""
+        difference = difference_in(self.difference)
+        stored = "" if difference is None else difference.stored
         if stored.startswith("`"):
             return f"The code has changed at {_step_name(stored.strip('`'))}"
         # Redacted first: the pattern may not match a secret of which a part has been replaced.
-        reason = _RANDOM_ID.sub("<uuid>", _without_id(redacted(self.reason), self.id))
+        reason = redacted(self.reason)[:_LONGEST_REASON]
+        reason = _RANDOM_ID.sub("<uuid>", _without_id(reason, self.id))
         return one_line(reason, _LONGEST_CAUSE)
 
 
@@ -119,6 +122,8 @@ def _step_name(text: str) -> str:
 
 def _without_id(reason: str, run: str) -> str:
     """Replace the id of a run where it is not a part of a longer word or number."""
+    if not run:  # its row is damaged
+        return reason
     text, *rest = reason.split(run)
     for following in rest:
         is_whole = not text[-1:].isalnum() and not following[:1].isalnum()
@@ -138,7 +143,7 @@ async def read_causes(
     groups: dict[object, CauseGroup] = {}
     for state in states:
         for row in await select(database, sql, state, GROUPED_RUNS, program):
-            run = RunInList(*row)
+            run = readable(RunInList(*row))
             if cause := run.cause:
                 key = (run.state, run.program, cause, run.is_declared)
                 if key not in groups:

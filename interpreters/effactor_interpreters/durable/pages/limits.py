@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
 from effactor_interpreters.durable.sql.statuses import ChildRun
 
@@ -26,6 +27,15 @@ _READ_FIRST_IN_LINE: Final = """
     SELECT run, taken FROM effactor_tickets WHERE limit_name = $1 AND usable_at IS NULL
     ORDER BY n LIMIT 1
 """
+
+
+class _LimitRow(NamedTuple):
+    name: str
+    size: int
+    per: float
+    holding: int
+    waiting: int
+    total: int
 
 
 class LongestWait(NamedTuple):
@@ -59,11 +69,12 @@ async def read_limits(database: Database) -> LimitList:
     """Read the limits with the longest lines."""
     rows = await select(database, _READ_LIMITS)
     limits: list[ListedLimit] = []
-    for name, size, per, holding, waiting, _total in rows:
+    for row in rows:
+        name, size, per, holding, waiting, _total = readable(_LimitRow(*row))
         holder_rows = await select(database, _READ_HOLDERS, name)
-        holders = [ChildRun(run, state) for run, state, _stuck in holder_rows]
+        holders = [readable(ChildRun(run, state)) for run, state, _stuck in holder_rows]
         stuck = int(holder_rows[0][-1]) if holder_rows else 0
         line = await select(database, _READ_FIRST_IN_LINE, name)
-        longest_wait = LongestWait(*line[0]) if line else None
+        longest_wait = readable(LongestWait(*line[0])) if line else None
         limits.append(ListedLimit(name, size, per, holding, waiting, holders, stuck, longest_wait))
     return LimitList(limits, rows[0][-1] if rows else 0)

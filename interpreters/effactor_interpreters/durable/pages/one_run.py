@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._quoting import quoted, redacted
 from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.damage import (
+    difference_in,
+    is_count,
+    reaction_in,
+    readable,
+    record_in,
+    waits_in,
+)
+from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.events import FailurePoint, JournalEvent, RunWait
 from effactor_interpreters.durable.pages import timeline
 from effactor_interpreters.durable.pages.queries import select
@@ -18,9 +26,9 @@ from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.journal import UNREAD
 from effactor_interpreters.storage import checkpoints
+from effactor_interpreters.storage.transactions import as_text
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import State
     from effactor_interpreters.durable.pages.timeline import ShadedGap, TimelineRow
     from effactor_interpreters.storage.database import Database
 
@@ -28,6 +36,7 @@ EVENTS_PER_PAGE: Final = 200
 _LONGEST_BODY: Final = 2_000  # characters; a longer value is read only if its row is asked for
 _SEARCH_DEPTHS: Final = (20, 500)  # events before a page, in which its rows may have begun
 _FIRST_EVENTS: Final = 20  # these, too: a wide `gather` begins early, and ends much later
+_COMPARED_WORDS: Final = 500  # of each side of a difference
 _LISTED: Final = 20  # items of the inbox, and permits
 
 _READ_RUN: Final = """
@@ -99,6 +108,18 @@ class CodeDifference(NamedTuple):
     position: str
     stored: list[MarkedWord]
     found: list[MarkedWord]
+
+
+class _InboxRow(NamedTuple):
+    at: float
+    kind: str
+    key: str
+    body: str
+
+
+class _ReactionRow(NamedTuple):
+    at: float
+    reaction: str
 
 
 class WaitingItem(NamedTuple):
@@ -183,11 +204,7 @@ class RunView:
 
 def open_waits(encoded: str | None) -> list[RunWait]:
     """Decode the column `waits`, without the unread signals that it has, too."""
-    return [wait for wait in _all_waits(encoded) if wait.kind != UNREAD]
-
-
-def _all_waits(encoded: str | None) -> list[RunWait]:
-    return [RunWait(*fields) for fields in json.loads(encoded or "[]")]
+    return [wait for wait in waits_in(encoded) if wait.kind != UNREAD]
 
 
 async def read_record(database: Database, run: str) -> RunRow:
@@ -195,7 +212,7 @@ async def read_record(database: Database, run: str) -> RunRow:
     rows = await select(database, _READ_RUN, run)
     if not rows:
         raise _no_such_run(database, run)
-    return RunRow(*rows[0])
+    return readable(RunRow(*rows[0]))
 
 
 def _no_such_run(database: Database, run: str) -> NoSuchRun:
@@ -217,11 +234,11 @@ async def read_run(
     # The inbox first: a signal that the owner takes meanwhile is then among the events.
     inbox = await _read_inbox(database, run)
     record = await read_record(database, run)
-    ends = [
-        JournalEvent(*row) for row in await select(database, _READ_ENDS, run, record.last_number)
-    ]
-    if not ends:  # it was pruned just now
-        raise _no_such_run(database, run)
+    end_rows = await select(database, _READ_ENDS, run, record.last_number)
+    ends = [readable(JournalEvent(*row)) for row in end_rows]
+    if not ends:
+        await read_record(database, run)  # it raises if the run was pruned just now
+        ends = [JournalEvent(0, record.started, "start")]
     end = ends[-1] if ends[-1].kind == "end" else None
     difference = _difference_of(record)
     position = "" if difference is None else difference.position
@@ -230,7 +247,7 @@ async def read_run(
     last = min(last, record.last_number)
     first = max(0, last - EVENTS_PER_PAGE + 1)
     event_rows = await select(database, _READ_EVENTS, run, first, last, _LONGEST_BODY, opened)
-    events = [JournalEvent(*row) for row in event_rows]
+    events = [readable(JournalEvent(*row)) for row in event_rows]
     waits = open_waits(record.waits) if last == record.last_number else []
 
     rows: list[TimelineRow] = []
@@ -245,7 +262,7 @@ async def read_run(
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
     tickets = await select(database, _READ_TICKETS, run, _LISTED)
-    unread = [wait.text for wait in _all_waits(record.waits) if wait.kind == UNREAD]
+    unread = [wait.text for wait in waits_in(record.waits) if wait.kind == UNREAD]
     return RunView(
         record=record,
         now=now,
@@ -262,7 +279,7 @@ async def read_run(
         inbox=inbox,
         unread_signals=[name for name in unread if not is_reserved(name)],
         relatives=await database.read(partial(statuses.relatives, run)),
-        tickets=[HeldTicket(limit, bool(is_held)) for limit, is_held in tickets],
+        tickets=[HeldTicket(str(limit), bool(is_held)) for limit, is_held in tickets],
         checkpoints=_by_step(latest),
         omitted_checkpoints=latest.total - len(latest.checkpoints),
     )
@@ -270,8 +287,9 @@ async def read_run(
 
 async def _read_inbox(database: Database, run: str) -> list[WaitingItem]:
     items: list[WaitingItem] = []
-    for at, kind, key, body in await select(database, _READ_INBOX, run, _LISTED, _LONGEST_BODY):
-        text = signal_text(key) if kind == "signal" else "cancellation"
+    for row in await select(database, _READ_INBOX, run, _LISTED, _LONGEST_BODY):
+        at, kind, key, body = readable(_InboxRow(*row))
+        text = "cancellation" if kind == "cancel" else signal_text(key)
         value = stored_tree(body) if body and not is_reserved(key) else None
         items.append(WaitingItem(at, text, value))
     return items
@@ -279,8 +297,8 @@ async def _read_inbox(database: Database, run: str) -> list[WaitingItem]:
 
 async def _default_last(database: Database, record: RunRow, different_position: str) -> int:
     if different_position and record.last_number >= EVENTS_PER_PAGE:
-        [[number]] = await select(database, _FIND_POSITION, record.id, different_position)
-        if number is not None:
+        [[number]] = await select(database, _FIND_POSITION, record.id, as_text(different_position))
+        if is_count(number):
             return max(int(number) + EVENTS_PER_PAGE // 2, EVENTS_PER_PAGE - 1)
     return record.last_number
 
@@ -292,19 +310,25 @@ async def _learn_earlier_events(
         return
     recent = max(0, first - depth)
     for lowest, beyond in ((0, min(_FIRST_EVENTS, recent)), (recent, first)):
-        for at, reaction in await select(database, _READ_REACTIONS, run, lowest, beyond):
-            builder.learn(at, timeline.reaction_in(reaction))
+        for row in await select(database, _READ_REACTIONS, run, lowest, beyond):
+            at, reaction = readable(_ReactionRow(*row))
+            builder.learn(at, reaction_in(reaction))
 
 
 def _difference_of(record: RunRow) -> CodeDifference | None:
-    fields: dict[str, str] = json.loads(record.difference or "{}")
-    if record.state != "stuck" or not fields.get("stored"):
+    difference = difference_in(record.difference)
+    if record.state != "stuck" or difference is None or not difference.stored:
         return None
     # They are redacted as whole texts, because a pattern may span words.
-    stored = redacted(fields["stored"]).replace("`", "").split(" ")
-    found = redacted(fields["found"]).removeprefix("begins `").replace("`", "").split(" ")
+    stored = redacted(difference.stored).replace("`", "").split(" ")[:_COMPARED_WORDS]
+    found = (
+        redacted(difference.found)
+        .removeprefix("begins `")
+        .replace("`", "")
+        .split(" ")[:_COMPARED_WORDS]
+    )
     return CodeDifference(
-        fields["position"],
+        difference.position,
         [MarkedWord(word, word not in found) for word in stored],
         [MarkedWord(word, word not in stored) for word in found],
     )
@@ -314,7 +338,7 @@ def _failed_row(
     rows: list[TimelineRow], end: JournalEvent | None, waits: list[RunWait]
 ) -> TimelineRow | None:
     if end is not None and end.detail:
-        point = FailurePoint(*json.loads(end.detail))
+        point = record_in(FailurePoint, end.detail) or FailurePoint(0, is_in_body=True)
         failed = [row for row in rows if row.number == point.number and not point.is_in_body]
         return failed[0] if failed else None
     if any(PAUSE in wait.position for wait in waits):
@@ -335,7 +359,7 @@ def _attempts(rows: list[TimelineRow], failed: TimelineRow | None) -> int:
 
 def _by_step(latest: checkpoints.LatestCheckpoints) -> dict[str, list[CheckpointLine]]:
     lines: dict[str, list[CheckpointLine]] = {}
-    for step, at, name, body in latest.checkpoints:
+    for step, at, name, body in map(readable, latest.checkpoints):
         value = None if body is None or len(body) > _LONGEST_BODY else stored_tree(body)
         lines.setdefault(step, []).append(CheckpointLine(at, name, value))
     return lines

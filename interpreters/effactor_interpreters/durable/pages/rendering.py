@@ -35,7 +35,8 @@ def style_sheet() -> str:
 
 def address(path: str, **parameters: object) -> str:
     """Make a relative address, without the parameters that are empty."""
-    query = urlencode({name: value for name, value in parameters.items() if value})
+    given = {name: value for name, value in parameters.items() if value}
+    query = urlencode(given, errors="replace")  # a damaged text may have half of a surrogate pair
     return f"{path}?{query}" if query else path
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import readable
+from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList
 from effactor_interpreters.durable.pages.queries import LAST_CHARACTER, PAGE_SIZE, select
 
@@ -37,13 +39,13 @@ class RunCount(NamedTuple):
     """How many runs of a program are in a state."""
 
     program: str
-    state: str
+    state: State
     runs: int
 
 
 async def count_runs(database: Database) -> list[RunCount]:
     """Count the runs of each program in each state. It reads only an index."""
-    return sorted(RunCount(*row) for row in await select(database, _COUNT))
+    return sorted(readable(RunCount(*row)) for row in await select(database, _COUNT))
 
 
 async def read_page(database: Database, selection: RunSelection) -> list[RunInList]:
@@ -65,7 +67,7 @@ async def read_listed(database: Database, ids: list[str]) -> list[RunInList]:
     sql = f"""
         SELECT {LIST_COLUMNS} FROM effactor_runs WHERE id {{IN $1}} ORDER BY started DESC, id DESC
     """  # noqa: S608 - of constants
-    return [RunInList(*row) for row in await select(database, sql, ids)]
+    return [readable(RunInList(*row)) for row in await select(database, sql, ids)]
 
 
 async def _read_of_state(
@@ -81,7 +83,7 @@ async def _read_of_state(
         ORDER BY started DESC, id DESC LIMIT {PAGE_SIZE + 1}
     """  # noqa: S608 - the values are parameters
     rows = await select(database, sql, state, selection.program, after.started, after.id)
-    return [RunInList(*row) for row in rows]
+    return [readable(RunInList(*row)) for row in rows]
 
 
 async def _read_by_id(database: Database, selection: RunSelection) -> list[RunInList]:
@@ -102,4 +104,4 @@ async def _read_by_id(database: Database, selection: RunSelection) -> list[RunIn
         selection.state,
         selection.program,
     )
-    return [RunInList(*row) for row in rows]
+    return [readable(RunInList(*row)) for row in rows]

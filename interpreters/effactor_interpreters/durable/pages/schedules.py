@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import is_time, reaction_in, readable
 from effactor_interpreters.durable.events import CRON
 from effactor_interpreters.durable.pages.one_run import RunRow, open_waits, read_record
 from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.pages.timeline import reaction_in
 from effactor_interpreters.durable.sql.statuses import ChildRun
 
 if TYPE_CHECKING:
@@ -95,6 +95,8 @@ async def _read_last_job(database: Database, schedule: str) -> ChildRun | None:
     jobs = await select(database, _SOME_JOBS, schedule, _FEW_JOBS)
     if len(jobs) == _FEW_JOBS:
         jobs = await select(database, _LATEST_OF_MANY_JOBS, schedule)
-    _started, job = max(((started or 0, job) for started, job in jobs), default=(0, ""))
+    _started, job = max(
+        ((started if is_time(started) else 0, str(job)) for started, job in jobs), default=(0, "")
+    )
     rows = await select(database, "SELECT id, state FROM effactor_runs WHERE id = $1", job)
-    return ChildRun(*rows[0]) if rows else None
+    return readable(ChildRun(*rows[0])) if rows else None

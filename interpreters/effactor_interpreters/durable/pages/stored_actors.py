@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.pages.queries import LAST_CHARACTER, PAGE_SIZE, select
 from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree
 
@@ -19,6 +20,12 @@ _READ_PAGE: Final = f"""
 """  # noqa: S608 - of constants
 
 
+class _ActorRow(NamedTuple):
+    id: str
+    version: int
+    state: str | None
+
+
 class ListedActor(NamedTuple):
     """An actor, and how often it was saved. Its state is None if that is too long for a list."""
 
@@ -32,7 +39,7 @@ async def read_kinds(database: Database) -> list[str]:
     kinds: list[str] = []
     while True:
         [[kind]] = await select(database, _NEXT_KIND, kinds[-1] if kinds else "")
-        if kind is None:
+        if not isinstance(kind, str):  # None after the last one
             return kinds
         kinds.append(kind)
 
@@ -43,5 +50,5 @@ async def read_actors(database: Database, kind: str, prefix: str, after: str) ->
     rows = await select(database, _READ_PAGE, kind, lowest, prefix + LAST_CHARACTER, after, prefix)
     return [
         ListedActor(actor_id, version, None if state is None else stored_tree(state))
-        for actor_id, version, state in rows
+        for actor_id, version, state in (readable(_ActorRow(*row)) for row in rows)
     ]

@@ -15,6 +15,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._quoting import quoted
+from effactor_interpreters.durable.damage import reaction_in, record_in
 from effactor_interpreters.durable.events import (
     BEGIN_ANEW,
     CHILD_VERB,
@@ -103,13 +104,6 @@ class _Beginning(NamedTuple):
     at: float
 
 
-def reaction_in(text: str) -> Reaction:
-    """Decode a reaction. A damaged journal is shown, too."""
-    with suppress(ValueError):
-        return Reaction.loads(text)
-    return Reaction()
-
-
 @final
 class TimelineBuilder:
     """Makes rows of consecutive events.
@@ -124,7 +118,7 @@ class TimelineBuilder:
         self._different_position = different_position
         self._beginnings: dict[str, _Beginning] = {}
         self._rows: list[TimelineRow] = []
-        self._signals: dict[int, TimelineRow] = {}  # by the number of the event
+        self._signals: dict[str, TimelineRow] = {}  # by the number of the event, as in JSON
 
     def learn(self, at: float, reaction: Reaction) -> None:
         """Note what has begun at an event. Call it for those before the first row."""
@@ -189,7 +183,8 @@ class TimelineBuilder:
                 row.kind = "timer"
                 return row
             case "timeout":
-                seconds = TimeoutRank(*json.loads(event.detail)).seconds
+                rank = record_in(TimeoutRank, event.detail)
+                seconds = 0 if rank is None else rank.seconds
                 return TimelineRow("timeout", "", event.at - seconds, event.at)
             case "signal" | "set aside":
                 return self._row_of_signal(event)
@@ -198,7 +193,7 @@ class TimelineBuilder:
             case "restart":
                 note = event.what.removeprefix("restart ")
                 return TimelineRow("restart", "", event.at, event.at, note=note)
-            case "start" | "end":
+            case _:
                 return None
 
     def _row_of_step(self, event: JournalEvent) -> TimelineRow | None:
@@ -210,7 +205,7 @@ class TimelineBuilder:
         if row.kind in {"permit", CHILD_VERB}:
             return None  # the wait that follows, if any, gets the row
         if row.kind == "start":
-            with suppress(ValueError, LookupError, TypeError):
+            with suppress(ValueError, LookupError, TypeError, RecursionError):
                 row.run = str(json.loads(event.body)["$ok"])
         return row
 
@@ -224,20 +219,20 @@ class TimelineBuilder:
         else:
             row.has_failed = row.kind == "child" and event.detail not in {SUCCEEDED, ""}
             _set_value(row, event.body)
-        self._signals[event.number] = row
+        self._signals[str(event.number)] = row
         return row
 
     def _note_deliveries(self, event: JournalEvent, reaction: Reaction) -> None:
         """Let the row of a signal begin with the wait that has received it."""
         for position, number in reaction.received.items():
-            if number in self._signals:
-                row = self._signals[number]
+            if str(number) in self._signals:
+                row = self._signals[str(number)]
                 row.position = position
                 row.began = min(row.began, self._begun_row(position, "signal", event.at).began)
         for key, reason in reaction.set_aside.items():
-            if int(key) in self._signals:
-                self._signals[int(key)].note = f"set aside: {reason}"
-                self._signals[int(key)].has_failed = True
+            if key in self._signals:
+                self._signals[key].note = f"set aside: {reason}"
+                self._signals[key].has_failed = True
 
     def _add_wait(self, wait: RunWait, last_at: float, now: float) -> None:
         beginning = self._beginnings.get(wait.position)

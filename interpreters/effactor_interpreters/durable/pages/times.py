@@ -5,7 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-_END_OF_9999: Final = 253_402_300_799
+from effactor_interpreters.durable.damage import EARLIEST_TIME, LATEST_TIME
+
 _TWO_DIGITS: Final = 10
 
 
@@ -22,7 +23,7 @@ _SECOND: Final = _TimeUnit("s", 1)
 
 def duration_text(seconds: float) -> str:
     """Write a duration with at most two units."""
-    seconds = min(max(seconds, 0), _END_OF_9999)
+    seconds = min(max(seconds, 0), LATEST_TIME)
     for major, minor in ((_DAY, _HOUR), (_HOUR, _MINUTE), (_MINUTE, _SECOND)):
         if seconds >= major.seconds - minor.seconds / 2:
             whole, rest = divmod(round(seconds / minor.seconds), major.seconds // minor.seconds)
@@ -42,4 +43,5 @@ def relative_text(at: float, now: float) -> str:
 
 def utc_text(at: float, layout: str = "%Y-%m-%d %H:%M:%S") -> str:
     """Write seconds since 1970 as a time in UTC."""
-    return format(datetime.fromtimestamp(min(at, _END_OF_9999), UTC), layout)
+    possible = min(max(at, EARLIEST_TIME), LATEST_TIME)
+    return format(datetime.fromtimestamp(possible, UTC), layout)

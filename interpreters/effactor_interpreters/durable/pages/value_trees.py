@@ -22,7 +22,9 @@ from effactor_interpreters.storage.values.display import parts_of_data, text_of_
 _LONGEST_TEXT: Final = 4_000  # characters
 _LONGEST_LINE: Final = 60  # characters of a value that needs no opening
 _MAX_PARTS: Final = 100
+_MAX_ALL_PARTS: Final = 3_000  # at all depths together
 _MAX_DEPTH: Final = 4
+_LONGEST_OPENED_PART: Final = 100_000  # characters; each level writes the text once more
 _EXIT_TAGS: Final = ("$ok", "$failed", "$died")
 
 
@@ -57,7 +59,7 @@ def stored_tree(body: str) -> ValueTree:
         data = json.loads(body)
         if body.startswith(tuple(f'{{"{tag}"' for tag in _EXIT_TAGS)):
             [data] = data.values()
-        return _tree(data, _MAX_DEPTH)
+        return _tree(data, _MAX_DEPTH, _MAX_ALL_PARTS)
     return text_tree(shown(body))
 
 
@@ -66,17 +68,23 @@ def argument_trees(start_body: str) -> list[tuple[str, ValueTree]]:
     with suppress(Exception):  # a damaged journal is shown, too
         _seed, positional, keywords, *_ = json.loads(start_body)
         arguments = [("", data) for data in positional] + list(keywords.items())
-        return [(name, _tree(data, _MAX_DEPTH)) for name, data in arguments[:_MAX_PARTS]]
+        listed = arguments[:_MAX_PARTS]
+        return [
+            (name, _tree(data, _MAX_DEPTH, _MAX_ALL_PARTS // len(listed))) for name, data in listed
+        ]
     return [("", ValueTree("they cannot be read"))]
 
 
-def _tree(data: object, depth: int) -> ValueTree:
+def _tree(data: object, depth: int, room: int) -> ValueTree:
+    """Make a tree with about *room* parts at most, which its own parts share."""
     whole = text_of_data(data)
     text = redacted(whole)
-    if depth == 0 or len(text) <= _LONGEST_LINE or text != whole:
+    is_long_part = depth < _MAX_DEPTH - 1 and len(text) > _LONGEST_OPENED_PART
+    if depth == 0 or room == 0 or is_long_part or len(text) <= _LONGEST_LINE or text != whole:
         return ValueTree(_shortened(text))
     parts = parts_of_data(data)
-    trees = {label: _tree(part, depth - 1) for label, part in islice(parts.items(), _MAX_PARTS)}
+    listed = dict(islice(parts.items(), min(_MAX_PARTS, room)))
+    trees = {label: _tree(part, depth - 1, room // len(listed)) for label, part in listed.items()}
     return ValueTree(_shortened(text), trees, len(parts) - len(trees))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import StartedRun, not_failed
 from effactor_interpreters.durable.sql.inbox import lock_run
 from effactor_interpreters.durable.sql.journal import (
@@ -116,8 +117,8 @@ def abandon(run: str, ending: Ending, now: float) -> Transaction[bool]:
     """End a run if it is stuck; return whether it was."""
     if (yield from lock_run(run)) != "stuck":
         return False
-    sql = "SELECT coalesce(max(n) + 1, 0) FROM effactor_events WHERE run = $1"
-    [[number]] = yield from execute(sql, run)
+    sql = "SELECT coalesce(max(n) + 1, 0) FROM effactor_events WHERE run = $1 AND n <= $2"
+    [[number]] = yield from execute(sql, run, LARGEST_COUNT)
     yield from finish(RunEnd(run, ending, number, [], progress=None, may_have_inbox=True), now)
     return True
 

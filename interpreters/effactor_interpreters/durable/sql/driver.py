@@ -26,6 +26,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, final
 
 from effactor.errors import RunStuck, RunSuspended
+from effactor_interpreters.durable.damage import damaged_fields
 from effactor_interpreters.durable.engine import (
     check_open_steps,
     report_failure,
@@ -462,6 +463,8 @@ class SqlDriver:
         read = partial(inbox.read_items, self.run, self.inbox_read)
         items = await self._host.retrying(self.run, partial(self._host.database.read, read))
         self._raise_if_stopped()
+        if any(map(damaged_fields, items)):
+            raise RunStuck(self.run, inbox.DAMAGED_ITEM)
         self._backlog.add(items)
         # Items that are missing were fed before this claim.
         self._backlog.read_count = max(self._backlog.read_count, known_count)

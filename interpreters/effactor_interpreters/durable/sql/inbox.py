@@ -17,6 +17,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
 from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
@@ -27,19 +28,23 @@ if TYPE_CHECKING:
 InboxKind = Literal["signal", "cancel"]
 
 UNREAD_LIMIT: Final = 16
+DAMAGED_ITEM: Final = "an item of its inbox is damaged; restore the row, or terminate the run"
 _PAGE: Final = 1000  # items
 
 # Forgetting refusals and crashes lets an operator retry a run that is stuck, by any signal. The
 # exit of a child or a permit says nothing about a repair, so it keeps the crashes ($3).
-_COUNT_ITEM: Final = """
-    UPDATE effactor_runs SET inbox_count = inbox_count + 1, refused_by = '',
+# A damaged count is taken from the items, or a child could never send its exit, and so never end.
+_COUNT_ITEM: Final = f"""
+    UPDATE effactor_runs SET refused_by = '',
+        inbox_count = 1 + CASE WHEN inbox_count BETWEEN 0 AND {LARGEST_COUNT} THEN inbox_count
+            ELSE (SELECT coalesce(max(n), 0) FROM effactor_inbox WHERE run = $1) END,
         crashes = CASE WHEN $3 THEN crashes ELSE 0 END,
         strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
         wake = CASE WHEN owner IS NOT NULL THEN wake
-            WHEN wake < {AT_MOST_NOW $2} THEN wake ELSE {AT_MOST_NOW $2} END
+            WHEN wake < {{AT_MOST_NOW $2}} THEN wake ELSE {{AT_MOST_NOW $2}} END
     WHERE id = $1 AND state IN ('running', 'stuck')
     RETURNING id, inbox_count
-"""
+"""  # noqa: S608 - of constants
 _INSERT_ITEM: Final = """
     INSERT INTO effactor_inbox (run, n, at, kind, key, body) VALUES ($1, $2, $3, $4, $5, $6)
 """

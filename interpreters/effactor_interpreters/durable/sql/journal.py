@@ -13,6 +13,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
@@ -266,12 +267,12 @@ def finish(
     events: list[JournalEvent] = []
     if ended.may_have_inbox:
         # They stay in the journal, where an operator sees them, and a restart delivers them.
-        items = yield from read_items(run)
+        items = map(readable, (yield from read_items(run)))
         signals = [item for item in items if item.kind == "signal"]
         for number, item in enumerate(signals, ended.number):
             what = signal_text(item.key)
             events.append(JournalEvent(number, now, "signal", item.key, what, item.body, item.link))
-        yield from _delete_items(run, [item.number for item in items])
+        yield from execute("DELETE FROM effactor_inbox WHERE run = $1", run)
     unread_signals = ended.unread_signals + [event.key for event in events]
     events.append(ended.ending.as_event(ended.number + len(events), now))
     yield from write_events(run, [*unstored, *events], encode_waits([], unread_signals))

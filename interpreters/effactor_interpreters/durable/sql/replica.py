@@ -321,6 +321,9 @@ class Replica:
         """Drive a run, and then hand it on in the way that its end asks for."""
         run = driver.run
         try:
+            if driver.claim.damage:
+                await self._refuse(driver, RunStuck(run, driver.claim.damage))
+                return
             if driver.claim.strikes >= MAX_STRIKES:
                 await self._refuse(driver, RunStuck(run, KILLS_ITS_PROCESS), is_suspect=True)
                 return

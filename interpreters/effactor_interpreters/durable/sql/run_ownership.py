@@ -9,6 +9,7 @@ Invariants:
 * A released run wakes at once if its inbox has an item that its owner has not seen.
 * A run becomes stuck only when each living replica has refused it. A new replica tries it again.
 * The process that makes a run stuck logs an error.
+* A damaged row fails no claim, poll or takeover. Its own run is refused.
 
 Rejected: advisory locks of a session instead of leases. A paused process keeps them, and a pooler
 breaks them.
@@ -16,10 +17,23 @@ breaks them.
 
 from __future__ import annotations
 
-import json
-from typing import TYPE_CHECKING, Final, NamedTuple
+import math
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 
 from effactor.errors import RunStuck
+from effactor_interpreters.durable.damage import (
+    LARGEST_COUNT,
+    LATEST_TIME,
+    StoredDifference,
+    damaged_fields,
+    difference_in,
+    incremented,
+    is_count,
+    is_time,
+    readable,
+)
+from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.events import to_json
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.storage.transactions import as_text, execute, lock
@@ -47,7 +61,8 @@ _DELETE_EXPIRED: Final = """
 """
 # A row that a paused replica has locked is left for the next renewal.
 _FREE_ORPHANS: Final = f"""
-    UPDATE effactor_runs SET owner = NULL, epoch = epoch + 1, wake = 0, crashes = crashes + 1
+    UPDATE effactor_runs SET owner = NULL, epoch = {incremented("epoch")}, wake = 0,
+        crashes = {incremented("crashes")}
     WHERE id IN (SELECT id FROM effactor_runs WHERE {_IS_ORPHAN} {{SKIP_LOCKED}})
 """  # noqa: S608 - of constants
 # A `wake` of 0 is before all times, so freed runs are claimed first.
@@ -69,13 +84,13 @@ _MARK_STUCK: Final = f"""
         AND {ALL_HAVE_REFUSED}
     RETURNING id, reason, difference
 """  # noqa: S608 - of constants
-_IS_FOR_ME: Final = "owner IS NULL AND refused_by NOT LIKE '%' || $1 || '%'"
+_IS_FOR_ME: Final = "owner IS NULL AND coalesce(refused_by, '') NOT LIKE '%' || $1 || '%'"
 _CLAIM: Final = f"""
     WITH due AS MATERIALIZED (
         SELECT id FROM effactor_runs WHERE {_IS_FOR_ME} AND wake <= $2
         ORDER BY wake LIMIT $3 {{SKIP_LOCKED}}
     )
-    UPDATE effactor_runs SET owner = $1, epoch = epoch + 1
+    UPDATE effactor_runs SET owner = $1, epoch = {incremented("epoch")}
     WHERE id IN (SELECT id FROM due)
     RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
         progress, state <> 'running' OR refused_by <> '' OR reason <> ''
@@ -107,6 +122,21 @@ _REFUSE: Final = """
         strikes = CASE WHEN $8 THEN strikes ELSE 0 END
     WHERE id = $1
 """
+_STATES: Final = sorted(get_args(State))
+# As ranges of an index. With NOT IN, each start of a process would read all runs.
+_HAS_UNKNOWN_STATE: Final = " OR ".join(
+    [
+        "state IS NULL",
+        f"state < '{_STATES[0]}'",
+        *(f"state > '{lower}' AND state < '{higher}'" for lower, higher in pairwise(_STATES)),
+        f"state > '{_STATES[-1]}'",
+    ]
+)
+_MARK_UNKNOWN_STATES: Final = f"""
+    UPDATE effactor_runs SET state = 'stuck', reason = $1 WHERE {_HAS_UNKNOWN_STATE}
+"""  # noqa: S608 - of constants
+# A text in SQLite, and NaN in Postgres, are greater than any number.
+_WAKE_WITHOUT_TIME: Final = "UPDATE effactor_runs SET wake = 0 WHERE owner IS NULL AND wake > $1"
 
 
 class LostRun(Exception):
@@ -138,11 +168,28 @@ class Claim(NamedTuple):
     difference: str = ""
     progress: str | None = None
     was_refused: bool = False  # whether its row still says that other code has not fitted it
+    damage: str = ""  # why it is stuck if its row is damaged; the fields are then stand-ins
 
     @property
     def is_takeover(self) -> bool:
         """Whether its last owner has crashed, or lost its lease."""
         return self.crashes > 0 and not self.was_refused
+
+
+class _ClaimedRow(NamedTuple):
+    """A row of `_CLAIM`. Runs are performed in the order of these."""
+
+    wake: float
+    started: float
+    id: str
+    epoch: int
+    generation: int
+    inbox_count: int
+    crashes: int
+    strikes: int
+    difference: str
+    progress: str | None
+    was_refused: bool | None
 
 
 class DueRuns(NamedTuple):
@@ -184,6 +231,9 @@ def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
     )
     yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
+    # No claim would find these damaged rows.
+    yield from execute(_MARK_UNKNOWN_STATES, damaged_row_reason(["state"]))
+    yield from execute(_WAKE_WITHOUT_TIME, LATEST_TIME)
     # The new replica may have code that fits.
     yield from execute("UPDATE effactor_runs SET wake = 0 WHERE state = 'stuck' AND owner IS NULL")
 
@@ -229,12 +279,17 @@ def leave(name: str, now: float, *, is_orderly: bool) -> Transaction[list[RunStu
 
 def _mark_stuck(now: float) -> Transaction[list[RunStuck]]:
     rows = yield from execute(_MARK_STUCK, now)
-    return [stuck_error(*row) for row in sorted(map(tuple, rows))]
+    return [stuck_error(*row) for row in sorted(rows, key=lambda row: str(row[0]))]
 
 
 def stuck_error(run: str, reason: str, difference: str) -> RunStuck:
     """Make the error of a stuck run from the columns of its row."""
-    return RunStuck(run, reason, **json.loads(difference or "{}"))
+    return RunStuck(run, str(reason), *(difference_in(difference) or StoredDifference()))
+
+
+def damaged_row_reason(columns: list[str]) -> str:
+    """Say why a run is stuck whose row has wrong values in these columns."""
+    return f"its row is damaged, in {', '.join(columns)}; restore the row, or terminate the run"
 
 
 def report_stuck(errors: list[RunStuck]) -> None:
@@ -264,22 +319,51 @@ def news(name: str) -> Transaction[News]:
     """Poll for a replica. It is one statement, which uses only indexes."""
     rows = yield from execute(_NEWS, name)
     [next_wake] = [value for run, value in rows if run is None]
-    return News(next_wake, {run: int(value) for run, value in rows if run is not None})
+    if not isinstance(next_wake, int | float) or math.isnan(next_wake):
+        next_wake = None
+    inbox_counts = {
+        run: int(count)
+        for run, count in rows
+        if run is not None and isinstance(count, int | float) and count <= LARGEST_COUNT
+    }
+    return News(next_wake, inbox_counts)
 
 
 def due_runs() -> Transaction[DueRuns]:
     """Read what waits for a claim. It is one statement, which uses only an index."""
     [[first_wake, has_freed]] = yield from execute(_OLDEST_DUE)
-    return DueRuns(first_wake, bool(has_freed))
+    return DueRuns(first_wake if is_time(first_wake) else None, bool(has_freed))
 
 
 def claim(name: str, now: float, most: int) -> Transaction[list[Claim]]:
     """Make a replica the owner of runs whose time has come, in that order. It is one statement."""
     rows = yield from execute(_CLAIM, name, now, most)
-    return [
-        Claim(Ownership(run, name, epoch), *columns)
-        for _wake, _started, run, epoch, *columns in sorted(map(tuple, rows))
-    ]
+    claimed = sorted((_ClaimedRow(*row) for row in rows), key=_order_of)
+    return [_claim_of(name, row) for row in claimed]
+
+
+def _order_of(row: _ClaimedRow) -> tuple[float, float, str]:
+    wake, started, run, *_ = readable(row)
+    return wake, started, run
+
+
+def _claim_of(name: str, row: _ClaimedRow) -> Claim:
+    ownership = Ownership(row.id, name, row.epoch)
+    columns = damaged_fields(row)
+    if "difference" not in columns and difference_in(row.difference) is None:
+        columns.append("difference")
+    if columns:
+        return Claim(ownership, 0, readable(row).inbox_count, damage=damaged_row_reason(columns))
+    return Claim(
+        ownership,
+        row.generation,
+        row.inbox_count,
+        row.crashes,
+        row.strikes,
+        row.difference,
+        row.progress,
+        was_refused=row.was_refused is None or bool(row.was_refused),
+    )
 
 
 def fence(ownership: Ownership) -> Transaction[None]:
@@ -310,7 +394,7 @@ def refuse(
     [[state, refused_by, inbox_count]] = yield from execute(sql, ownership.run)
     living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
     # Replicas that are gone drop out of the list.
-    refusers = living & {ownership.owner, *refused_by.split()}
+    refusers = living & {ownership.owner, *str(refused_by).split()}
     is_stuck = refusers == living
     if is_stuck:
         state = "stuck"
@@ -318,7 +402,7 @@ def refuse(
     if error.position or error.stored:
         fields = {"position": error.position, "stored": error.stored, "found": error.found}
         difference = to_json(fields)
-    if inbox_count > inbox_read:
+    if is_count(inbox_count) and inbox_count > inbox_read:
         # An item asks for another attempt, and this one has come too late for the present one.
         refusers.clear()
     # A stuck run sleeps until a replica joins or an item comes. Any other is due at once.

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-import json
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 
 from effactor.errors import RunStuck
 from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.damage import readable, waits_in
 from effactor_interpreters.durable.engine import RunStatus, State, decode_progress
-from effactor_interpreters.durable.events import RunWait
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.journal import UNREAD
-from effactor_interpreters.durable.sql.run_ownership import ALL_HAVE_REFUSED, stuck_error
+from effactor_interpreters.durable.sql.run_ownership import (
+    ALL_HAVE_REFUSED,
+    damaged_row_reason,
+    stuck_error,
+)
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -52,10 +55,27 @@ _READ_OUTCOMES: Final = f"""
     SELECT id, state, reason, difference,
         state = 'stuck' AND owner IS NULL AND {ALL_HAVE_REFUSED},
         CASE WHEN state NOT IN ('running', 'stuck') THEN
-            (SELECT body FROM effactor_events WHERE run = id ORDER BY n DESC LIMIT 1)
+            (
+                SELECT CASE WHEN kind = 'end' THEN body END FROM effactor_events
+                WHERE run = id ORDER BY n DESC LIMIT 1
+            )
         END
     FROM effactor_runs WHERE id {{IN $1}}
 """  # noqa: S608 - of constants
+
+
+class _StatusRow(NamedTuple):
+    """The `_STATUS_COLUMNS`. A damaged journal may have no last event."""
+
+    id: str
+    call: str
+    state: State
+    started: float
+    changed: float | None
+    waits: str | None
+    reason: str
+    progress: str | None
+    inbox_count: int
 
 
 class RunOutcome(NamedTuple):
@@ -74,7 +94,8 @@ def outcomes(runs: list[str]) -> Transaction[dict[str, RunOutcome]]:
     """Read the outcomes of runs by their ids. Unknown ids are left out."""
     by_id: dict[str, RunOutcome] = {}
     rows = yield from execute(_READ_OUTCOMES, runs)
-    for run, state, reason, difference, is_stuck, exit_body in rows:
+    for run, state, reason, difference, is_stuck, body in rows:
+        exit_body = body if isinstance(body, str) else None
         error = None
         if is_stuck:
             error = stuck_error(run, reason, difference)
@@ -130,13 +151,15 @@ def _statuses_of(rows: Sequence[Row], values: Values) -> Transaction[list[RunSta
     with_inbox = [run for run, *_, inbox_count in rows if inbox_count]
     if with_inbox:
         for run, name in (yield from execute(_READ_SIGNAL_NAMES, with_inbox)):
-            signals_in_inbox.setdefault(run, []).append(name)
-    return [_status_of(row, signals_in_inbox.get(row[0], []), values) for row in rows]
+            signals_in_inbox.setdefault(run, []).append(str(name))
+    return [_status_of(_StatusRow(*row), signals_in_inbox.get(row[0], []), values) for row in rows]
 
 
-def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStatus:
-    run, call, state, started, changed, waits_json, reason, progress, _inbox_count = row
-    entries = [RunWait(*fields) for fields in json.loads(waits_json or "[]")]
+def _status_of(row: _StatusRow, signals_in_inbox: list[str], values: Values) -> RunStatus:
+    run, call, state, started, changed, waits_json, reason, progress, _inbox_count = readable(row)
+    if state != row.state:
+        reason = damaged_row_reason(["state"])
+    entries = waits_in(waits_json)
     unread = [entry.text for entry in entries if entry.kind == UNREAD] + signals_in_inbox
     names = [name for name in dict.fromkeys(unread) if not is_reserved(name)]
     return RunStatus(
@@ -144,8 +167,7 @@ def _status_of(row: Row, signals_in_inbox: list[str], values: Values) -> RunStat
         call,
         state,
         datetime.fromtimestamp(started, UTC),
-        # A damaged journal may have no last event, or none with a time.
-        datetime.fromtimestamp(changed if type(changed) is float else started, UTC),
+        datetime.fromtimestamp(started if changed is None else changed, UTC),
         waits=tuple(entry.describe() for entry in entries if entry.kind != UNREAD),
         reason=reason if state != "running" else "",
         progress=decode_progress(progress, values),
@@ -180,16 +202,29 @@ def relatives(run: str) -> Transaction[Relatives]:
     children = yield from execute(_READ_CHILDREN, run, _LISTED_CHILDREN)
     child_counts = yield from execute(_COUNT_CHILDREN, run)
     return Relatives(
-        parents[0][0] if parents else None,
-        [ChildRun(*row) for row in children],
-        {row[0]: row[1] for row in child_counts},
+        str(parents[0][0]) if parents else None,
+        [readable(ChildRun(*row)) for row in children],
+        _by_state(child_counts),
     )
+
+
+class _StateCount(NamedTuple):
+    state: State
+    runs: int
+
+
+def _by_state(rows: Sequence[Row]) -> dict[str, int]:
+    by_state: dict[str, int] = {}
+    for row in rows:
+        state, runs = readable(_StateCount(*row))
+        by_state[state] = by_state.get(state, 0) + runs
+    return by_state
 
 
 def counts() -> Transaction[dict[str, int]]:
     """Count the runs in each state."""
     rows = yield from execute("SELECT state, count(*) FROM effactor_runs GROUP BY state")
-    return dict.fromkeys(get_args(State), 0) | {row[0]: row[1] for row in rows}
+    return dict.fromkeys(get_args(State), 0) | _by_state(rows)
 
 
 def unfinished_ids() -> Transaction[list[str]]:

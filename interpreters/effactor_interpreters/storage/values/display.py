@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode
-from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import class_of, printable
@@ -15,6 +14,7 @@ if TYPE_CHECKING:
 _HIDDEN: Final = "<hidden>"
 # Damaged JSON cannot be parsed, so it is cut at the first of these: hidden data may follow.
 _MARKS_OF_SECRETS: Final = ('"$hidden"', '"$registered"', '"!', '".', '"~', '"?~')
+_MAX_DECIMAL_BITS: Final = 10_000  # writing an integer in decimal takes quadratic time
 _EXITS: Final = {"ok": "", "failed": "failed: ", "died": "died: "}
 
 
@@ -107,7 +107,8 @@ def _tagged(tag: str, content: Any) -> str:
         case "bytes":
             return repr(b64decode(content))
         case "int":
-            return str(Decimal(int(content, 16)))
+            number = int(content, 16)
+            return str(number) if number.bit_length() <= _MAX_DECIMAL_BITS else hex(number)
         case "float":
             return _string(content)
         case _:

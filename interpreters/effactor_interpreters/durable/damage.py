@@ -1,0 +1,178 @@
+"""Rows that are damaged or forged: notice them, and show them all the same.
+
+SQLite stores any type in any column, and both databases take NULL, infinite times and any text. So
+a record that was made of a row is compared with the types that its class declares. An engine asks
+for `damaged_fields`, and makes the run stuck. A view takes a `readable` copy.
+
+Invariants:
+
+* A statement or a loop that serves several runs never fails because of the row of one.
+* A view never fails because of a stored value.
+"""
+
+from __future__ import annotations
+
+import json
+from functools import cache
+from types import NoneType, UnionType
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Literal,
+    NamedTuple,
+    TypeVar,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
+
+from effactor._quoting import class_of
+from effactor_interpreters.durable.engine import State
+from effactor_interpreters.durable.events import Reaction, RunWait
+from effactor_interpreters.storage.transactions import as_text
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+R = TypeVar("R", bound=NamedTuple)
+
+LARGEST_COUNT: Final = 2**62
+"""It leaves room, so that counting on does not overflow a column."""
+EARLIEST_TIME: Final = -60_000_000_000.0
+LATEST_TIME: Final = 253_402_300_799.0
+"""The seconds since 1970 between which a `datetime` can be made."""
+
+_MAX_WAITS: Final = 100  # more than a run ever stores
+_DAMAGED_TEXT: Final = "<damaged>"
+_STAND_INS: Final[dict[object, object]] = {int: 0, float: 0.0, bool: False, State: "stuck"}
+
+
+def is_time(value: Any) -> bool:
+    """Tell whether a value is a time, or a number of seconds, that can be shown."""
+    return class_of(value) in {float, int} and EARLIEST_TIME <= value <= LATEST_TIME
+
+
+def is_count(value: Any) -> bool:
+    """Tell whether a value is a natural number that a column can hold."""
+    return class_of(value) is int and 0 <= value <= LARGEST_COUNT
+
+
+def incremented(column: str) -> str:
+    """Return SQL for a count plus one. A damaged count begins anew."""
+    return f"CASE WHEN {column} BETWEEN 0 AND {LARGEST_COUNT} THEN {column} + 1 ELSE 1 END"
+
+
+def damaged_fields(record: NamedTuple) -> list[str]:
+    """List the fields whose values do not have their declared types."""
+    checks = _checks_of_fields(class_of(record))
+    return [name for name, fits in checks.items() if not fits(getattr(record, name))]
+
+
+def readable(record: R) -> R:
+    """Return a record with a stand-in for each damaged field. An unknown state is "stuck"."""
+    damaged = damaged_fields(record)
+    if not damaged:
+        return record
+    hints = _hints_of(class_of(record))
+    stand_ins = {name: _stand_in(getattr(record, name), hints[name]) for name in damaged}
+    return record._replace(**stand_ins)
+
+
+def _stand_in(value: Any, hint: Any) -> object:
+    options = get_args(hint)
+    if float in (hint, *options) and class_of(value) in {float, int} and value > LATEST_TIME:
+        return LATEST_TIME  # a timer may really be due so late
+    if NoneType in options:
+        return None
+    return _STAND_INS.get(hint, _DAMAGED_TEXT)
+
+
+# ---------------------------------------------------------------- columns with JSON
+
+
+class StoredDifference(NamedTuple):
+    """The column `difference` of a run. `RunStuck` explains the fields."""
+
+    position: str = ""
+    stored: str = ""
+    found: str = ""
+
+
+def difference_in(text: Any) -> StoredDifference | None:
+    """Decode the column `difference`; None if it is damaged."""
+    if text == "":
+        return StoredDifference()
+    try:
+        fields = json.loads(text)
+        difference = StoredDifference(*(fields[name] for name in StoredDifference._fields))
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return None
+    return None if damaged_fields(difference) else difference
+
+
+def record_in(cls: type[R], text: str) -> R | None:
+    """Decode a record from a JSON list, and make it readable; None if it is no such list."""
+    try:
+        return readable(cls._make(json.loads(text)))
+    except (ValueError, TypeError, RecursionError):
+        return None
+
+
+def waits_in(text: str | None) -> list[RunWait]:
+    """Decode the column `waits` for a view. A damaged one has none."""
+    try:
+        waits = [readable(RunWait(*fields)) for fields in json.loads(text or "[]")[:_MAX_WAITS]]
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return []
+    return [wait._replace(text=as_text(wait.text)) for wait in waits]
+
+
+def reaction_in(text: str) -> Reaction:
+    """Decode a reaction for a view. A damaged one is empty."""
+    try:
+        reaction = Reaction.loads(text)
+    except ValueError:
+        return Reaction()
+    return reaction if _check_of(Reaction)(reaction) else Reaction()
+
+
+# ---------------------------------------------------------------- declared types
+
+_CHECKS_OF_SCALARS: Final[dict[object, Callable[[Any], bool]]] = {
+    str: lambda value: class_of(value) is str,
+    int: is_count,
+    float: is_time,
+    bool: lambda value: value in (0, 1),  # SQLite has only numbers
+    NoneType: lambda value: value is None,
+}
+
+
+@cache
+def _hints_of(cls: Any) -> dict[str, Any]:
+    return get_type_hints(cls)
+
+
+@cache
+def _checks_of_fields(cls: Any) -> dict[str, Callable[[Any], bool]]:
+    return {name: _check_of(hint) for name, hint in _hints_of(cls).items()}
+
+
+@cache
+def _check_of(hint: Any) -> Callable[[Any], bool]:
+    """Make the function that tells whether a value has a type. It is made once, for speed."""
+    if hint in _CHECKS_OF_SCALARS:
+        return _CHECKS_OF_SCALARS[hint]
+    origin: object = get_origin(hint)
+    if origin is None:  # a record
+        return lambda value: class_of(value) is hint and not damaged_fields(value)
+    if origin is Literal:
+        return get_args(hint).__contains__
+    checks = [_check_of(argument) for argument in get_args(hint)]
+    if origin in {Union, UnionType}:
+        return lambda value: any(fits(value) for fits in checks)
+    if origin is list:
+        return lambda value: class_of(value) is list and all(map(checks[0], value))
+    assert origin is dict
+    return lambda value: class_of(value) is dict and all(map(checks[1], value.values()))
