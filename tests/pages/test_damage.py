@@ -55,7 +55,7 @@ def order() -> Do[str, Any]:
     yield from free_signal("never").timeout(1).attempt()
     yield from free_sleep(1)
     yield from free_run(child(), id="child")
-    approval = free_signal("go", str).timeout(36_500 * DAY)
+    approval = free_signal("go").timeout(36_500 * DAY)
     return (yield from Limit("orders", 1).with_permit(approval))
 
 
@@ -161,6 +161,7 @@ def damages(where: str) -> list[Damage]:
         for value in dict.fromkeys(
             ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
         )
+        if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
     ]
 
 
@@ -237,16 +238,17 @@ def try_damage(where: str, damage: Damage) -> str:
 ON_BOTH = {
     Damage("runs", "difference", "'x'"): "stuck",
     Damage("runs", "started", "NULL"): "stuck",
-    Damage("runs", "crashes", "NULL"): "stuck",
     Damage("runs", "epoch", str(2**63 - 1)): "succeeded",
     Damage("runs", "state", "'x'"): "succeeded",
     Damage("events", "at", "1e300"): "stuck",
+    Damage("events", "is_settled", "NULL"): "stuck",
     Damage("events", "waits", "'[1]'"): "succeeded",
     Damage("inbox", "kind", "'x'"): "stuck",
 }
 ON_SQLITE = {
     Damage("runs", "wake", "'x'"): "succeeded",
     Damage("runs", "progress", "CAST(x'ff' AS text)"): "stuck",
+    Damage("runs", "crashes", "NULL"): "stuck",
     Damage("runs", "inbox_count", "NULL"): "stuck",
     Damage("events", "reaction", f"'{_FORGED_JSON[2]}'"): "stuck",
     Damage("inbox", "n", "'x'"): "stuck",

@@ -587,7 +587,7 @@ class Machine:
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
     has_texts = type(event.key) is str and type(event.body) is str and type(event.reaction) is str
-    return has_texts and is_time(event.at)
+    return has_texts and is_time(event.at) and event.is_settled in {False, True}
 
 
 def _text_of(program: Program[Any, Any, Any]) -> str:
