@@ -22,6 +22,7 @@ from effactor import (
     Program,
     SendOptions,
     Succeeded,
+    fail,
     free_ask,
     free_call,
     free_log,
@@ -248,6 +249,18 @@ async def test_the_branches_that_a_version_adds_to_a_group_do_not_make_it_stuck(
     await life(waiting(10, 20, 10), 5)
     await life(waiting(30, 40, 30), 200)
     assert await life(waiting(30, 40, 30)) == "done"
+
+
+@simulated
+async def test_a_pause_that_was_cancelled_at_once_is_not_taken_for_a_new_one() -> None:
+    @program
+    def polling() -> Do[None, Any]:
+        attempts = iter([fail("not yet"), call(2)])
+        yield from pure(None).bind(lambda _: next(attempts)).retry(spaced(1))
+
+    body = version(race(polling().ensure(call(9)), pure(0)))
+    await life(body, 60)
+    assert await life(body) == "done"
 
 
 NUMBERED: dict[str, tuple[Any, Any, str]] = {
