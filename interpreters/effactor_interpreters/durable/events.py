@@ -111,6 +111,7 @@ class Reaction:
         patches: The names for which `free_patched` has first answered True.
         seeds: For the draws directly before a position, the seed that a restart has given them.
         has_ended: Whether the program has ended.
+        cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
 
@@ -124,6 +125,7 @@ class Reaction:
     seeds: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
+    cancelled_pauses: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
 
     def dumps(self) -> str:
         """Encode it, without its empty parts."""
@@ -137,6 +139,7 @@ class Reaction:
             "seeds": self.seeds,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
+            "cancelled_pauses": self.cancelled_pauses,
         }
         return to_json({name: part for name, part in parts.items() if part})
 

@@ -145,12 +145,17 @@ class ReactionRecorder:
     def cancel(self, position: str) -> None:
         """Note that the program no longer waits for something."""
         # What began in this same reaction has had no effect, and is not listed at all.
-        if self.found.begun.pop(position, None) is None:
+        entry = self.found.begun.pop(position, None)
+        if entry is None:
             self.found.cancelled.append(position)
+        elif entry.kind == "pause":
+            # Its finalizer may take the next position, and a replay must not skip it for that.
+            self.found.cancelled_pauses.append(position)
 
     def has_skipped(self, pause: str, next_position: str) -> bool:
         """Tell whether the run has continued from here without a pause that the code now has."""
-        return pause not in self.stored.begun and next_position in self.stored.begun
+        had_pause = pause in self.stored.begun or pause in self.stored.cancelled_pauses
+        return not had_pause and next_position in self.stored.begun
 
     def patched(self, name: str) -> bool:
         """Answer `free_patched`."""
