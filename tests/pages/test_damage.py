@@ -349,5 +349,5 @@ def test_no_stored_value_makes_a_view_fail_or_take_seconds(name: str, tmp_path: 
 
     file = str(tmp_path / "shop.db")
     tables()
-    assert asyncio.run(slowest_view()) < 2  # seconds of processor time; it needs about a tenth
+    assert asyncio.run(slowest_view()) < 2  # seconds of processor time
     assert main(["runs", "show", file, "damaged", "--json"]) == 0
