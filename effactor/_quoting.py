@@ -121,6 +121,8 @@ def _without_shared(text: str) -> str:
 
 def printable(text: str) -> str:
     """Replace control characters, which a terminal would obey, by spaces. Keep newlines."""
+    if text.replace("\n", "").isprintable():  # the usual case, and much faster
+        return text
     return "".join(char if char.isprintable() or char == "\n" else " " for char in text)
 
 

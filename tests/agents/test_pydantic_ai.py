@@ -255,14 +255,14 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
 
     @program
     def greet() -> Do[str, Exception]:
-        return (yield from agent(Greeter).to_program("Hello"))
+        try:
+            return (yield from agent(Greeter).to_program("Hello"))
+        except Exception:
+            return "the program has seen a fault of the deployment"
 
     async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
-        with pytest.raises(RunStuck, match="has raised ImportError"):
+        with pytest.raises(RunStuck, match="a durable PydanticAgent needs") as raised:
             await durable.run(greet(), id="r")
-        await durable.fail("r")
-        with pytest.raises(ImportError, match="a durable run needs") as raised:
-            await durable.result("r")
     assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
     assert raised.match("pip install 'pydantic-ai-slim")
 

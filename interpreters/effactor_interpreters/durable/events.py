@@ -119,6 +119,7 @@ class Reaction:
         interrupts: Whether a cancellation replaces such an exception.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         has_ended: Whether the program has ended.
+        cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
         was_ignored: Whether the program did not wait for the step or timer of the event.
     """
 
@@ -135,6 +136,7 @@ class Reaction:
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     has_ended: bool = False
     was_ignored: bool = False
+    cancelled_pauses: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
 
     def dumps(self) -> str:
         """Encode it, without its empty parts."""
@@ -151,6 +153,7 @@ class Reaction:
             "granted_retries": self.granted_retries,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
+            "cancelled_pauses": self.cancelled_pauses,
         }
         return to_json({name: part for name, part in parts.items() if part})
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
 
 from effactor._quoting import quoted
 from effactor.errors import RunStuck, Undecodable
+from effactor_interpreters.durable.damage import damaged_fields
 from effactor_interpreters.durable.events import RESUMED, Reaction, to_json
 from effactor_interpreters.durable.performer import LOG, error_of
 from effactor_interpreters.fibers.context_variables import using
@@ -98,8 +99,9 @@ class HeldException(NamedTuple):
     @classmethod
     def loads(cls, text: str) -> Self | None:
         """Decode it; None for an empty or damaged text."""
-        with suppress(ValueError, TypeError):
-            return cls(**json.loads(text))
+        with suppress(ValueError, TypeError, RecursionError):
+            held = cls(**json.loads(text))
+            return None if damaged_fields(held) else held
         return None
 
 

@@ -49,6 +49,7 @@ from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import on_build
+from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.durable.events import (
     CRON_CHANGED,
     EXIT_SIGNAL,
@@ -101,7 +102,7 @@ if TYPE_CHECKING:
 DAMAGED: Final = "its journal is damaged; restore the file, or terminate the run"
 TERMINATED: Final = "it was terminated, without its finalizers"
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
-_SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError)
+_SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
 _SLICE_EVENTS: Final = 150
 _SLICE_BYTES: Final = 200_000
@@ -465,7 +466,8 @@ class Machine:
             if error is not None and not is_of_step and self.outcome is None:
                 raised = f"raises {error_text(error)}, and {difference.found}"
                 difference = difference._replace(found=raised)
-            self._problem = RunStuck(self.run, difference.describe(), *difference)
+            place = self._recorder.place_of(difference.position)
+            self._problem = RunStuck(self.run, difference.describe(place), *difference)
         elif self._recorder.found.has_ended:
             self._finish()
 
@@ -718,4 +720,5 @@ def _detail_of(outcome: Exit[Any, Any]) -> str:
 
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
-    return type(event.at) is float and type(event.body) is str and type(event.reaction) is str
+    has_texts = type(event.key) is str and type(event.body) is str and type(event.reaction) is str
+    return has_texts and is_time(event.at) and event.is_settled in {False, True}

@@ -41,7 +41,7 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
 CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL AND epoch > 0;
 CREATE INDEX IF NOT EXISTS effactor_runs_new ON effactor_runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL AND epoch = 0;
+    WHERE owner IS NULL AND wake IS NOT NULL AND coalesce(epoch, 0) <= 0;
 CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import StartedRun
 from effactor_interpreters.durable.held_exceptions import HeldException, refusal_of
 from effactor_interpreters.durable.sql import marks
@@ -125,8 +126,8 @@ def terminate(run: str, ending: Ending, now: float) -> Transaction[bool]:
     if (yield from lock_run(run)) not in {"running", "stuck"}:
         return False
     yield from execute(_NOTE_TERMINATION, run)
-    sql = "SELECT coalesce(max(n) + 1, 0) FROM effactor_events WHERE run = $1"
-    [[number]] = yield from execute(sql, run)
+    sql = "SELECT coalesce(max(n) + 1, 0) FROM effactor_events WHERE run = $1 AND n <= $2"
+    [[number]] = yield from execute(sql, run, LARGEST_COUNT)
     yield from finish(RunEnd(run, ending, number, [], progress=None, may_have_inbox=True), now)
     return True
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
 if TYPE_CHECKING:
@@ -62,7 +63,7 @@ def store(ownership: Ownership, marks: Sequence[Mark]) -> Transaction[None]:
 def read(run: str, first: int, last: int) -> Transaction[list[Mark]]:
     """Read the latest marks that follow the events from *first* to *last*; the oldest first."""
     rows = yield from execute(_READ_LATEST, run, first, last + 1, _MOST_READ)
-    marks = [Mark(*row) for row in rows]
+    marks = [readable(Mark(*row)) for row in rows]
     return sorted(marks, key=lambda mark: (mark.at, mark.position))
 
 

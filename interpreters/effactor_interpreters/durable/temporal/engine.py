@@ -183,7 +183,7 @@ class TemporalEngine:
         return [] if worker is None else worker.machines()
 
     async def _review_runs(self, state: WorkerState) -> None:
-        """Find the waiting runs that this code makes stuck, fixes, or gives other timers or limits."""
+        """Find the waiting runs that this code makes stuck, fixes, or gives other numbers."""
         reviewed: set[str] = set()
         # The second look finds the runs that had started, but were not listed yet.
         for pause in 0, _LISTING_DELAY:
