@@ -163,9 +163,9 @@ class PydanticAgent(AgentActor[In, Out]):
     async def _perform(self, task: Task[In]) -> TaskResult[Out]:
         begun_calls = _begun_calls()
         if begun_calls is None:
-            return await super()._perform(task)
+            return await super()._perform(task)  # pyright: ignore[reportUnknownMemberType]
         try:
-            result = await super()._perform(task)
+            result = await super()._perform(task)  # pyright: ignore[reportUnknownMemberType]
         except Exception:
             await begun_calls.require_all_reached()
             raise

@@ -100,7 +100,7 @@ class AssignedTables:
         self._stores = {}
 
     def fail(self, error: Exception) -> None:
-        """End the agent with an error that no other attempt would mend."""
+        """End the agent with an error that no other attempt would fix."""
         self.failure = self.failure or error
         self.consumer.wake()
 

@@ -67,7 +67,7 @@ class TableReplica:
                 await asyncio.sleep(_RETRY)
             except Exception as error:
                 what = f"its replica cannot be kept up to date: {error}"
-                self.failure = RuntimeError(f"{where}: {what}; mend that, and restart the worker")
+                self.failure = RuntimeError(f"{where}: {what}; fix that, and restart the worker")
                 self.failure.__cause__ = error
                 self._system.log.error("%s", self.failure)  # noqa: TRY400 - readers get the cause
                 self._is_ready.set()

@@ -111,6 +111,8 @@ STORES = [
     "runs show {} a",
     "runs result {} a",
     "runs resume {} a",
+    "runs fail {} a",
+    "runs terminate {} a",
     "runs signal {} a b",
     "runs cancel {} a",
     "outbox list {}",

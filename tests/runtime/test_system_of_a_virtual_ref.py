@@ -11,7 +11,7 @@ import pytest
 from lives import as_main, life, simulated
 
 from effactor import Actor, ActorStopped, ActorSystem, free_call, free_now, virtual
-from effactor.errors import UnboundRef
+from effactor.errors import RunStuck, UnboundRef
 from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
@@ -82,8 +82,9 @@ async def test_a_step_uses_the_system_of_its_run() -> None:
 
 @simulated
 async def test_the_body_of_a_durable_program_cannot_send() -> None:
-    with pytest.raises(UnboundRef, match="again in each replay"):
+    with pytest.raises(RunStuck, match=r"UnboundRef.*would send") as raised:
         await life(free_now().map(lambda _: tell_at_once()))
+    assert "again in each replay" in str(raised.value.__cause__)
 
 
 async def test_two_tasks_each_use_the_system_that_they_have_entered() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
-from lives import life
+from lives import as_main, let_fail, process
 from worlds import Live
 
 from effactor.interpreters import dry_run, simulate
@@ -44,7 +44,9 @@ def dry(program: Program[Any, Any], answers: Mapping[Any, Any] | None = None) ->
 
 def durable(program: Program[Any, Any], answers: object = None) -> Any:
     async def scenario() -> Any:
-        return await life(program)
+        main = as_main(program)
+        async with process(main) as engine:
+            return await let_fail(engine, main())
 
     return simulation(scenario)
 

@@ -63,5 +63,5 @@ class Gateway:
             raise NoAnswer(repr(error)) from error
         if response.is_server_error or response.status_code == HTTPStatus.TOO_MANY_REQUESTS:
             raise NoAnswer(f"the status is {response.status_code}")
-        # Any other error makes the run stuck, until somebody mends the cause and resumes it.
+        # Any other error makes the run stuck, until somebody fixes the cause and resumes it.
         return response.raise_for_status()

@@ -1,4 +1,4 @@
-"""A crash sweep finds a double charge, and passes the mended version: `python double_charge.py`.
+"""A crash sweep finds a double charge, and passes the fixed version: `python double_charge.py`.
 
 A step that is in flight at a crash runs again. A persistent actor notices that by itself. A service
 outside, such as a payment provider, notices it only if both calls have the same idempotency key.
@@ -65,7 +65,7 @@ def sweep(payment: Program[None, AskFailed]) -> Verdict:
 
 
 if __name__ == "__main__":
-    faulty, mended = sweep(pay_with_bug(ADA)), sweep(pay(ADA))
-    print(f"Without an idempotency key:\n{faulty}\n\nWith step_key():\n{mended}")
-    if faulty.ok or not mended.ok:
+    faulty, fixed = sweep(pay_with_bug(ADA)), sweep(pay(ADA))
+    print(f"Without an idempotency key:\n{faulty}\n\nWith step_key():\n{fixed}")
+    if faulty.ok or not fixed.ok:
         sys.exit("the demo failed: the first sweep must fail, and the second must pass")

@@ -1,4 +1,4 @@
-"""Find the double spend on the Postgres of EFFACTOR_STORE, and show that FOR UPDATE mends it."""
+"""Find the double spend on the Postgres of EFFACTOR_STORE, and show that FOR UPDATE fixes it."""
 
 import os
 import sys

@@ -170,7 +170,7 @@ def _check_of(hint: Any) -> Callable[[Any], bool]:
     if origin is Literal:
         return get_args(hint).__contains__
     checks = [_check_of(argument) for argument in get_args(hint)]
-    if origin in {Union, UnionType}:
+    if origin is Union or origin is UnionType:
         return lambda value: any(fits(value) for fits in checks)
     if origin is list:
         return lambda value: class_of(value) is list and all(map(checks[0], value))

@@ -171,7 +171,7 @@ class RunRaised(RunStuck):
 def refusal_of(repair: Repair, run: str, state: str) -> ValueError:
     """Make the error for a repair that does not fit the state of a run."""
     if state == "stuck":
-        why = "is stuck, but not at an exception; mend what its status names, or terminate it"
+        why = "is stuck, but not at an exception; fix what its status names, or terminate it"
     elif state == "running":
         why = "is running, and not stuck; wait for its end, or cancel it"
     else:

@@ -183,7 +183,7 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
 
     Raises:
         StepStuck: If the program is not among *programs*, or its arguments do not fit it or cannot
-            be stored. A deployment can mend that, while a defect would run the compensations.
+            be stored. A deployment can fix that, while a defect would run the compensations.
     """
     start = step.operation
     assert isinstance(start, StartRun)

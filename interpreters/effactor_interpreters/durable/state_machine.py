@@ -108,7 +108,7 @@ _SLICE_EVENTS: Final = 150
 _SLICE_BYTES: Final = 200_000
 _EVENT_COST: Final = _SLICE_BYTES // _SLICE_EVENTS  # the bytes for which an empty event counts
 _LARGEST_HELD: Final = 100_000  # bytes of the exception that callers in other processes get
-_MEND_AND_RESUME: Final = "mend the cause and resume the run, or fail it"
+_FIX_AND_RESUME: Final = "fix the cause and resume the run, or fail it"
 _NO_COPY: Final = (
     "a replay of its program does not raise the exception that it has just raised; the body may "
     "depend on a clock, on random numbers or on a variable outside of it"
@@ -157,7 +157,7 @@ class _FailedStep(NamedTuple):
     def has_caused(self, uncaught: BaseException) -> bool:
         """Tell whether another attempt of the step may avoid an exception."""
         if self.is_declared:  # then only `or_defect` makes it one, and any other is a bug
-            return self.error is (uncaught.error if type(uncaught) is Failed else uncaught)  # pyright: ignore[reportUnknownMemberType]
+            return self.error is (uncaught.error if type(uncaught) is Failed else uncaught)
         return any(link is self.error for link in causes_of(uncaught))
 
 
@@ -683,7 +683,7 @@ class Machine:
         held = HeldException(
             event=self.event.number,
             cause=f"its code has raised {shown}",
-            way_out="deploy mended code, or fail the run",
+            way_out="deploy fixed code, or fail the run",
             body=body,
             traceback=traceback_of(error),
             position="",
@@ -698,16 +698,14 @@ class Machine:
         if failed is not None and failed.has_caused(error):
             held = held._replace(
                 cause=f"its step `{function_of(failed.step.operation)}` has raised {shown}",
-                way_out=_MEND_AND_RESUME,
+                way_out=_FIX_AND_RESUME,
                 traceback=failed.traceback or held.traceback,
                 position=failed.step.position,
                 step=failed.step.text,
                 key=failed.step.key,
             )
         elif uncaught.retry_position:
-            held = held._replace(
-                cause=f"its retry has ended with {shown}", way_out=_MEND_AND_RESUME
-            )
+            held = held._replace(cause=f"its retry has ended with {shown}", way_out=_FIX_AND_RESUME)
         *_, outermost = outwards(uncaught.fiber)
         if outermost.is_fork:
             return held._replace(way_out=held.way_out + FORK_BOUNDARY)

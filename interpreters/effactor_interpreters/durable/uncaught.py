@@ -111,12 +111,13 @@ class Judge:
 
     def is_own(self, error: BaseException) -> bool:
         """Tell whether the program has caught an exception, or is known to catch it."""
-        if isinstance(error, BaseExceptionGroup) and not self._is_marked(error):  # pyright: ignore[reportUnknownArgumentType]
-            return all(
-                map(self.is_own, cast("BaseExceptionGroup[BaseException]", error).exceptions)
-            )
+        if self._is_marked(error):
+            return True
+        if isinstance(error, BaseExceptionGroup):
+            group = cast("BaseExceptionGroup[BaseException]", error)
+            return all(map(self.is_own, group.exceptions))
         if _OWNER_MARK in vars(error):
-            return self._is_marked(error)
+            return False
         return error.__cause__ is not None and self._is_marked(error.__cause__)
 
     def _is_marked(self, error: BaseException) -> bool:

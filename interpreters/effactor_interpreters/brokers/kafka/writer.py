@@ -33,7 +33,7 @@ PartitionEnds: TypeAlias = dict[tuple[str, int | None], int]
 """The offset behind the records that were written, by their topic and their given partition."""
 
 _BAD_RECORD: Final = ("TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP")  # in names of error codes
-_REFUSAL_LIFETIME: Final = 60  # seconds, after which the topic's settings may have been mended
+_REFUSAL_LIFETIME: Final = 60  # seconds, after which the topic's settings may have been fixed
 
 
 class _Fingerprint(NamedTuple):

@@ -33,7 +33,7 @@ SUSPECT_CRASHES: Final = 3
 MAX_STRIKES: Final = 7
 KILLS_ITS_PROCESS: Final = (
     f"its process has ended {SUSPECT_CRASHES + MAX_STRIKES} times without progress of this run, "
-    "which may be the cause; mend that, then resume the run, or terminate it"
+    "which may be the cause; fix that, then resume the run, or terminate it"
 )
 
 _GROUPS: Final = 4  # of the suspects with the most strikes

@@ -34,7 +34,7 @@ _LONGEST_PAUSE: Final = 0.1  # seconds
 
 def is_plain_call(operation: object) -> bool:
     """Tell whether a step calls a function that is not an `async def`."""
-    return isinstance(operation, Call) and not iscoroutinefunction(operation.function)  # pyright: ignore[reportUnknownMemberType]
+    return isinstance(operation, Call) and not iscoroutinefunction(operation.function)
 
 
 @final

@@ -253,7 +253,7 @@ class Decider:
             raise RunStuck(
                 self.run,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
-                "be the cause; mend that, then resume the run, or terminate it",
+                "be the cause; fix that, then resume the run, or terminate it",
             )
 
     # ------------------------------------------------------------ timers
@@ -344,7 +344,8 @@ class Decider:
         """Make the decision that stores an exception, and stops all steps."""
         machine = self.machine
         assert machine is not None
-        assert raised.live is not None
+        live = raised.live
+        assert live is not None
         if state.is_awaited:
             raised = raised.of_child_run()
         held = raised.held
@@ -353,7 +354,7 @@ class Decider:
         else:
             self.raised = raised
         events = [event for event in machine.take_events() if event.is_settled]
-        events.append(raised.live.event)
+        events.append(live.event)
         fed = set(self._fed)
         left = {
             news_id: news
@@ -394,8 +395,8 @@ class Decider:
                 continue
             if news.fate == "lost":
                 text = "takeover of a step of the run %s: its last worker is lost"
-                LOG.info(text, quoted(self._run))
-            report_repetition(self._run, order.text, order.key)
+                LOG.info(text, quoted(self.run))
+            report_repetition(self.run, order.text, order.key)
 
     def _cancel_children(self, machine: Machine, now: float) -> None:
         """Complete each `CancelRun`, whose command is stored with the decision."""

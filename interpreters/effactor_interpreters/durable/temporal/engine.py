@@ -297,7 +297,7 @@ class TemporalEngine:
         if held is None:
             return
         if self._worker is not None and self._state is not None:
-            # Another worker may have said so, whose code this one mends.
+            # Another worker may have said so, whose code this one fixes.
             workflow_state = await _checked_state(reader)
             if await _would_decide_otherwise(run, workflow_state, self._state):
                 with suppress(LookupError):  # it has ended meanwhile

@@ -174,7 +174,7 @@ class ChannelDelivery:
         self._pause = 0.0
         text = (
             "%s has not delivered %s to %s, and sets it aside in the outbox of %s: %s; "
-            "mend the cause, and run `effactor outbox retry`"
+            "fix the cause, and run `effactor outbox retry`"
         )
         path = self._courier.store.path
         self._system.log.error(

@@ -7,7 +7,7 @@ module (a default argument, a class attribute, a closure) stays what it is: the 
 `explore` finds out if that matters.
 
 Libraries keep connections, jobs and cancel scopes in sets, and close or cancel them in a loop. That
-order depends on addresses, so two runs of a schedule would differ, and no user could mend it. So
+order depends on addresses, so two runs of a schedule would differ, and no user could fix it. So
 during a campaign the name `set` stands for `StableSet` in installed modules that import asyncio
 or anyio, and in `weakref.WeakSet`. Its order is one that a real set can have too.
 

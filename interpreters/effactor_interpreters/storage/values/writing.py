@@ -185,7 +185,7 @@ class ValueWriter:
         else:
             is_same = bool(restored == value)
         if type(restored) is not type(value) or not is_same:
-            reason = f"the encode and decode of {conversion.name} change it; mend them"
+            reason = f"the encode and decode of {conversion.name} change it; fix them"
             raise RefusedPart(reason, f"it would come back as {quoted(restored)}")
         return {"$registered": [conversion.name, data, self.write(quoted(value))]}
 
