@@ -25,6 +25,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
 from effactor._quoting import quoted
+from effactor._undeclared import mark_as_undeclared
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._task import Task, a_result
 from effactor.coordination._queue import Queue
@@ -349,6 +350,7 @@ def _output(reply: object) -> object:
 def _unwrapped(error: Exception) -> FlowProgram:
     """Fail with what `execute` raised."""
     if isinstance(error, HandlerFailed) and isinstance(error.cause, Exception):
+        mark_as_undeclared(error.cause)
         return Fail(error.cause)
     return Fail(error)
 

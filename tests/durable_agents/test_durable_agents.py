@@ -584,6 +584,29 @@ def cutting_off(model: FunctionModel, number: int) -> FunctionModel:
     return FunctionModel(respond)
 
 
+async def pay_and_raise(invoice: int) -> str:
+    receipt = await pay(invoice)
+    if PROVIDER.calls.count("pay 2") == 1:
+        raise KeyError(invoice)
+    return receipt
+
+
+@pytest.mark.parametrize("how", ["resume", "retry"])
+async def test_a_tool_that_has_raised_after_its_payment_is_repeated_with_its_key(how: str) -> None:
+    deploy(Agent(TWO, tools=[Tool(pay_and_raise, name="pay")]))
+    asking = agent(Scripted).to_program("go")
+    version = as_main(asking.retry(1) if how == "retry" else asking)
+    async with process(version) as durable:
+        await durable.start(version(), id="r")
+        if how == "resume":
+            with pytest.raises(RunStuck, match="KeyError"):
+                await durable.result("r")
+            await durable.resume("r")
+        await durable.result("r")
+    assert PROVIDER.calls == ["model 0", "pay 1", "model 1", "pay 2", "pay 2", "model 2"]
+    assert list(PROVIDER.paid.values()) == [1, 2]
+
+
 async def test_a_resume_asks_again_for_a_last_response_that_was_cut_off() -> None:
     deploy(Agent(cutting_off(TWO, 2), tools=[pay]))
     with pytest.raises(RunStuck, match="limit of tokens"):

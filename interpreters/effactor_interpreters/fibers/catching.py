@@ -11,7 +11,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor.errors import HandlerFailed, is_one_of
+from effactor._undeclared import is_undeclared_failure
+from effactor.errors import is_one_of
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.parallel import AllExits, EnoughSuccesses, group_of
@@ -32,7 +33,7 @@ class _Error(NamedTuple):
 
 def is_undeclared(kind: int, error: object) -> bool:
     """Tell a defect, and the failure that only wraps one of a handler, from a declared failure."""
-    return kind == DEFECT or isinstance(error, HandlerFailed)
+    return kind == DEFECT or is_undeclared_failure(error)
 
 
 def outwards(fiber: Fiber) -> Iterator[Fiber]:
