@@ -271,11 +271,11 @@ async def test_a_verb_that_does_not_fit_changes_nothing_and_a_second_one_acts_on
 
 
 @with_provider
-async def test_mended_code_continues_by_itself_and_check_lists_exceptions_apart(
+async def test_fixed_code_continues_by_itself_and_check_lists_exceptions_apart(
     engine: Engine,
 ) -> None:
     @program
-    def mended_bug() -> Do[int]:
+    def fixed_bug() -> Do[int]:
         return (yield from step("charge").map(len))
 
     @program
@@ -285,7 +285,7 @@ async def test_mended_code_continues_by_itself_and_check_lists_exceptions_apart(
             yield from step("book")
         return "caught"
 
-    for function, name in {mended_bug: "with_bug", now_catching: "order"}.items():
+    for function, name in {fixed_bug: "with_bug", now_catching: "order"}.items():
         function.__effactor_program__.function.__name__ = name  # type: ignore[attr-defined]  # pyright: ignore[reportFunctionMemberAccess]
     async with engine.process(order, with_bug) as durable:
         for run, call in {"step": order(), "body": with_bug()}.items():
@@ -298,7 +298,7 @@ async def test_mended_code_continues_by_itself_and_check_lists_exceptions_apart(
             return set(checked.raised)
 
         await eventually(raised, {"step", "body"})
-    async with engine.process(mended_bug, now_catching) as durable:
+    async with engine.process(fixed_bug, now_catching) as durable:
         assert await durable.result("step") == "caught"
         assert await durable.result("body") == 6
     assert provider.calls == ["charge", "book", "charge"]
@@ -459,7 +459,7 @@ async def test_a_child_run_and_a_fork_are_boundaries(engine: Engine) -> None:
         await durable.start(forking(), id="forking")
         assert "with refine, without which no child run" in (await stuck(durable, "child")).reason
         assert "with refine, without which no fork" in (await stuck(durable, "forking")).reason
-        await engine.waits(durable, "child run 'child'")
+        await engine.waits(durable, "child run 'child', which is stuck")
         for run in ("child", "forking"):
             await durable.fail(run)
         assert await durable.result(engine.id) == "caught"
@@ -568,3 +568,81 @@ async def test_an_exception_of_load_state_reaches_no_program_and_needs_no_resume
     async with ActorSystem() as system, bank(system, engine) as durable:
         assert await ticking(durable.result(engine.id)) == 5
     assert "refund" not in provider.calls
+
+
+# ------------------------------------------------------------ a repair that comes late
+
+SHORT: Final = 2  # seconds of a timeout that passes while its run is stuck
+
+
+@program
+def shipping() -> Do[str, Any]:
+    yield from step("charge")
+    if "body" in provider.down:
+        raise KeyError("a bug")
+    return (yield from step("ship").timeout(SHORT))
+
+
+@program
+def refunding(what: str) -> Do[str, Any]:
+    return (yield from step("book").ensure(step(what).timeout(SHORT)))
+
+
+@with_provider
+async def test_a_timeout_that_begins_after_a_repair_does_not_count_from_the_exception(
+    engine: Engine,
+) -> None:
+    provider.down.add("body")
+    calls = {"fixed": shipping(), "fail": refunding("refund"), "cancel": refunding("release")}
+    async with engine.process(shipping, refunding) as durable:
+        for run, call in calls.items():
+            await durable.start(call, id=run)
+            await stuck(durable, run)
+        await asyncio.sleep(SHORT)
+        await durable.fail("fail")
+        with pytest.raises(ConnectionError):
+            await durable.result("fail")
+        await durable.cancel("cancel")
+        with pytest.raises(RunCancelled):
+            await durable.result("cancel")
+    assert provider.calls[-2:] == ["refund", "release"]
+    provider.down.clear()
+    async with engine.process(shipping) as durable:
+        assert await durable.result("fixed") == "ship"
+
+
+class OfOldLibraryError(Exception):
+    pass
+
+
+def call_library() -> str:
+    if "library" in provider.down:
+        raise OfOldLibraryError
+    return "done"
+
+
+@program
+def with_library() -> Do[str]:
+    return (yield from free_call(call_library).ensure(step("tidy")))
+
+
+@with_provider
+async def test_a_fix_may_remove_the_class_of_the_exception(engine: Engine) -> None:
+    provider.down.add("library")
+    async with engine.process(with_library) as durable:
+        for run in ("resume", "cancel"):
+            await durable.start(with_library(), id=run)
+            await stuck(durable, run)
+    provider.down.clear()
+    with pytest.MonkeyPatch.context() as deployment:
+        deployment.delitem(globals(), "OfOldLibraryError")
+        async with engine.process(with_library) as durable:
+            assert not await durable.check()
+            with pytest.raises(RunStuck, match="`call_library` has raised"):
+                await durable.result("resume")
+            await durable.resume("resume")
+            assert await durable.result("resume") == "done"
+            await durable.cancel("cancel")
+            with pytest.raises(RunCancelled):
+                await durable.result("cancel")
+    assert provider.calls == ["tidy", "tidy"]

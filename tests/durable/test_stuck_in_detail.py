@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import traceback
 from contextlib import suppress
-from typing import Any
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
 from effort import scaled
@@ -13,6 +14,7 @@ from hypothesis import given, settings
 from lives import (
     DAY,
     Book,
+    BusyError,
     Knock,
     Note,
     Read,
@@ -25,6 +27,7 @@ from lives import (
     simulated,
 )
 from random_workflows import Node, Outside, raising_workflows
+from typing_extensions import override
 
 from effactor import (
     ActorSystem,
@@ -34,7 +37,7 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
+    free_now,
     free_signal,
     free_sleep,
     gather,
@@ -42,10 +45,15 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.agents import AgentActor
 from effactor.errors import Failed, RunCancelled, RunStuck
+from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
 from effactor.programs import step_attempt, step_key
 from effactor_interpreters.durable.state_machine import Machine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 class Provider:
@@ -248,18 +256,96 @@ async def test_other_timers_count_as_in_a_downtime() -> None:
         assert await asyncio.wait_for(durable.result("r"), 1) == ["flaky", "late"]
 
 
-@program
-def bad_child() -> Do[None]:
-    yield from free_call(int, "no number")
+@simulated
+async def test_after_a_fix_the_time_is_that_of_the_fix_also_in_a_replay() -> None:
+    def version(read: Callable[[str], int]) -> Program[Any, Any]:
+        waiting = free_signal("never").timeout(3 * DAY).or_else(free_now())
+        return pure("no number").map(read).then(gather([free_now(), waiting]))
+
+    with pytest.raises(RunStuck):
+        await life(version(int))
+    await asyncio.sleep(DAY)
+    fixed_at = datetime.now(UTC)
+    await life(version(len), DAY)
+    began, ended = await life(version(len))
+    assert abs((began - fixed_at).total_seconds()) < 1
+    assert round((ended - began).total_seconds()) == 3 * DAY
 
 
 @simulated
-async def test_the_status_of_a_parent_says_which_child_is_stuck() -> None:
-    main = as_main(free_run(bad_child(), id="child"))
-    async with process(main, bad_child) as durable:
+async def test_an_attempt_that_resume_grants_gets_its_timeouts_anew() -> None:
+    provider = Provider(failures=2)
+    main = as_main(provider.step("flaky", 9).timeout(1).retry(1).or_defect().timeout(100))
+    async with process(main) as durable:
         await durable.start(main(), id="r")
+        await asyncio.sleep(DAY)
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+    assert provider.keys_of("flaky") == 1
+
+
+@simulated
+async def test_a_replica_whose_code_does_not_fit_does_not_hide_the_exception() -> None:
+    provider = Provider(failures=1)
+    new = as_main(provider.step("flaky"))
+    old = as_main(provider.step("other"))
+    url = "postgresql://db/shop"
+    async with process(new, path=url) as durable, process(old, path=url):
+        await durable.start(new(), id="r")
         await asyncio.sleep(60)
-        assert (await durable.status("r")).waits == ("child run 'child', which is stuck",)
+        assert "has raised ConnectionError" in (await durable.status("r")).reason
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+
+
+@simulated
+async def test_a_fix_that_does_not_fit_is_named_by_the_only_replica() -> None:
+    provider = Provider()
+    with pytest.raises(RunStuck):
+        await life(provider.step("flaky"))
+    async with process(as_main(provider.step("other"))) as durable:
+        await asyncio.sleep(60)
+        assert "but this code begins" in (await durable.status("r")).reason
+
+
+class Clerk(AgentActor[str, str]):
+    provider: ClassVar[Provider]
+
+    @override
+    async def execute(self, input: str, /) -> str:
+        return await self.provider.act(input)
+
+
+FLOWS: dict[str, Flow[Any, Any]] = {
+    "one": agent(Clerk),
+    "chain": agent(Clerk).flat_map(agent(Clerk)),
+    "limited": agent(Clerk).concurrency(1),
+    "zip": agent(Clerk).zip(agent(Clerk)),
+}
+
+
+@pytest.mark.parametrize("name", FLOWS)
+@simulated
+async def test_the_exception_of_an_agent_in_a_flow_is_held_back(name: str) -> None:
+    provider = Provider(failures=1)
+    Clerk.provider = provider
+    flow = FLOWS[name].to_program(("flaky", "other") if name == "zip" else "flaky")
+    main = as_main(flow.ensure(provider.step("tidy")))
+    async with process(main) as durable:
+        with pytest.raises(RunStuck, match="has raised ConnectionError") as raised:
+            await durable.run(main(), id="r")
+        assert type(raised.value.__cause__) is ConnectionError
+        assert "tidy" not in provider.calls
+        await durable.resume("r")
+        await durable.result("r")
+    assert provider.keys_of("flaky") == provider.calls.count("flaky") - 1
+
+
+@simulated
+async def test_refine_declares_the_exception_of_an_agent() -> None:
+    Clerk.provider = Provider()
+    with pytest.raises(ConnectionError):
+        await life(agent(Clerk).to_program("flaky").refine(ConnectionError))
 
 
 def raises_deep() -> None:
@@ -365,6 +451,26 @@ async def test_an_ask_that_has_had_a_declared_failure_is_a_new_step() -> None:
     book = virtual(Book, "b")
     attempt = free_ask(book, Note("a")).then(free_ask(book, Knock()))
     assert await life(attempt.retry(1).lash(lambda error: pure(error.args))) == (2,)
+
+
+@pytest.mark.parametrize("retries", [0, 1])
+@simulated
+async def test_an_ask_that_has_had_a_reply_is_resumed_as_a_new_step(
+    retries: int,
+) -> None:
+    book = virtual(Book, "ada")
+    knock = free_ask(book, Knock())
+    main = as_main((knock.retry(retries) if retries else knock).or_defect())
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(60)
+    async with ActorSystem(store="shop.db") as system:
+        await system.run_free(free_ask(book, Note("meanwhile")))
+    async with process(main) as durable:
+        await durable.resume("r")
+        with pytest.raises(RunStuck) as raised:
+            await durable.result("r")
+    assert repr(raised.value.__cause__) == repr(BusyError(1))  # the actor has counted anew
 
 
 @simulated

@@ -118,6 +118,9 @@ class Reaction:
         raises: Whether an operator has let the exceptions that nothing catches unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
+        was_held: Whether the run has been stuck here, at an exception.
+        continued_at: If so, when it has got past that. What begins now counts from this time.
+        renews_key: Whether the step that `resume` repeats has had a reply, and so gets a new key.
         has_ended: Whether the program has ended.
         cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
         was_ignored: Whether the program did not wait for the step or timer of the event.
@@ -134,6 +137,9 @@ class Reaction:
     raises: bool = False
     interrupts: bool = False
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
+    was_held: bool = False
+    continued_at: float = 0.0
+    renews_key: bool = False
     has_ended: bool = False
     was_ignored: bool = False
     cancelled_pauses: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
@@ -151,6 +157,9 @@ class Reaction:
             "raises": self.raises,
             "interrupts": self.interrupts,
             "granted_retries": self.granted_retries,
+            "was_held": self.was_held,
+            "continued_at": self.continued_at,
+            "renews_key": self.renews_key,
             "has_ended": self.has_ended,
             "was_ignored": self.was_ignored,
             "cancelled_pauses": self.cancelled_pauses,
@@ -166,6 +175,11 @@ class Reaction:
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
+
+
+def is_success(exit_body: str) -> bool:
+    """Tell whether an encoded exit is a result, without the classes that decoding it needs."""
+    return exit_body.startswith('{"$ok"')
 
 
 def _without_empty(entry: JournalEntry) -> dict[str, object]:

@@ -77,7 +77,12 @@ class HeldException(NamedTuple):
 
     def is_like(self, other: HeldException | None) -> bool:
         """Tell whether a replay has only found again what is known."""
-        return other is not None and other.event == self.event and other.cause == self.cause
+        if other is None or other.event != self.event:
+            return False
+        # Other code may lack the class of a step's exception, and so name another cause.
+        is_of_same_step = bool(self.position) and other.position == self.position
+        has_same_cause = is_of_same_step or other.cause == self.cause
+        return has_same_cause and other.is_interruptible == self.is_interruptible
 
     def answered(self, event: JournalEvent, answer: Repair | Literal["cancel"]) -> JournalEvent:
         """Return its event as an answer changes it."""
@@ -105,13 +110,20 @@ class HeldException(NamedTuple):
         return None
 
 
+def marked_as_held(event: JournalEvent) -> JournalEvent:
+    """Return an event that says that its run is stuck there."""
+    reaction = Reaction.loads(event.reaction)
+    reaction.was_held = True
+    return event._replace(reaction=reaction.dumps())
+
+
 class LiveException(NamedTuple):
     """A held exception in the process whose machine has met it.
 
     Attributes:
         error: With its frames.
         logged: The same without secrets.
-        event: The unsettled event.
+        event: The unsettled event, marked as held.
         program: The name of the program.
         trace: That of the run, if any.
     """

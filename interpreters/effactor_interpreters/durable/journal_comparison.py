@@ -110,7 +110,14 @@ class ReactionRecorder:
         """Begin the reaction to an event; raise `ValueError` if the stored one is damaged."""
         self._event = event
         self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
-        self.found = Reaction(raises=self.stored.raises, interrupts=self.stored.interrupts)
+        stored = self.stored
+        self.found = Reaction(
+            raises=stored.raises,
+            interrupts=stored.interrupts,
+            was_held=stored.was_held,
+            continued_at=stored.continued_at,
+            renews_key=stored.renews_key,
+        )
 
     def forget_journal(self) -> None:
         """Free the memory of the journal after the replay: a run may wait for weeks."""

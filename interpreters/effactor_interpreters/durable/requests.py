@@ -116,6 +116,11 @@ class RequestOwner(Protocol):
         """The event to which the program reacts."""
         ...
 
+    @property
+    def time(self) -> float:
+        """What the program takes for now, in seconds since 1970."""
+        ...
+
     def is_quiet(self) -> bool:
         """Tell whether logs are left out."""
         ...
@@ -258,7 +263,7 @@ class Requests:
         assert step is not None
         if not self._run.is_quiet():
             self._report_changed_arguments(request.operation, entry)
-        if place is not None and _has_returned(step, outcome):
+        if place is not None and has_returned(step, outcome):
             place.note_return()
         if isinstance(outcome, Succeeded):
             self._note_ticket(step)
@@ -274,12 +279,20 @@ class Requests:
         """Make the next attempt of an open step, and let its timeout begin anew."""
         step = self.step_at(position)
         step = step._replace(attempt=step.attempt + 1)
-        waiting = self._open[position]._replace(step=step)
-        self._open[position] = waiting
+        place = self._open[position].place
+        if self._recorder.found.renews_key:  # with the old key, an actor would repeat its reply
+            key_position = f"{position}+{self._run.event.number}"
+            step = step._replace(key=self._key_of(key_position), attempt=1)
+            if place is not None:
+                place.key_position = key_position
+        self._open[position] = self._open[position]._replace(step=step)
         self._new_steps[position] = step
-        if waiting.place is not None:
-            waiting.place.attempts = step.attempt
+        if place is not None:
+            place.attempts = step.attempt
         self.extend_timeouts(self.fiber_at(position), now)
+
+    def _key_of(self, position: str) -> str:
+        return f"{self._run.run}/{self.seed[:_SEED_LENGTH_IN_KEY]}/{position}"
 
     def extend_timeouts(self, fiber: Fiber, now: float) -> None:
         """Let the innermost timeout around a fiber begin anew."""
@@ -350,7 +363,7 @@ class Requests:
         elif kind is operations.Patched:
             request.answer(self._recorder.patched(operation.name))
         elif kind is operations.Now:
-            request.answer(datetime.fromtimestamp(self._run.event.at, UTC))
+            request.answer(datetime.fromtimestamp(self._run.time, UTC))
         elif kind is operations.Random:
             # With more bits, the quotient could be rounded up to 1.0.
             highest_bits = self._draw(branch, positions.RANDOM) >> (_DRAW_BITS - _FLOAT_BITS)
@@ -415,7 +428,7 @@ class Requests:
         entry = self._recorder.begin(entry, described)
         position = entry.position
         key_position = entry.repeats or position
-        key = f"{self._run.run}/{self.seed[:_SEED_LENGTH_IN_KEY]}/{key_position}"
+        key = self._key_of(key_position)
         trace = {} if self._trace is None else self._trace.of_step(position)
         step = DurableStep(position, key, operation, entry.text, trace, entry.earlier_attempts + 1)
         if place is not None:
@@ -423,7 +436,7 @@ class Requests:
             place.attempts = step.attempt
         self._open[position] = _OpenRequest(request, entry, step, place)
         self._new_steps[position] = step
-        request.began = identity.name, self._run.event.at
+        request.began = identity.name, self._run.time
         request.is_interruptible = class_of(operation) is not Tell
         request.on_cancel = partial(self._cancel_step, position)
 
@@ -456,7 +469,7 @@ class Requests:
         position = stored.position
         stored_cron = (stored.arguments or {}).get(CRON, "")
         is_outdated = bool(sleep.cron) and sleep.cron != stored_cron
-        due = self._run.event.at + (0.0 if is_outdated else sleep.seconds)
+        due = self._run.time + (0.0 if is_outdated else sleep.seconds)
         timer = RunTimer(
             key=position,
             position=position,
@@ -473,7 +486,7 @@ class Requests:
             timer.cancel()
             self._note_cancelled(entry)
 
-        request.began = timer.text, self._run.event.at
+        request.began = timer.text, self._run.time
         request.on_cancel = cancel
 
     def _end_cron(self, request: Request, stored_cron: str) -> None:
@@ -503,7 +516,7 @@ class Requests:
             self._close_wait(position, name)
             self._note_cancelled(entry)
 
-        request.began = entry.name, self._run.event.at
+        request.began = entry.name, self._run.time
         request.on_cancel = cancel
         self._deliver(name)
 
@@ -527,7 +540,7 @@ class Requests:
     ) -> RunTimer:
         """Begin a timeout."""
         key = branch.take_marked(positions.TIMEOUT)
-        due = self._run.event.at + seconds
+        due = self._run.time + seconds
         timer = RunTimer(
             key=key,
             position=branch.next_position,
@@ -560,7 +573,7 @@ def derived(seed: str, purpose: str) -> bytes:
     return blake2b(f"{seed}/{purpose}".encode(), digest_size=_DRAW_BITS // 8).digest()
 
 
-def _has_returned(step: DurableStep, outcome: Exit[Any, Any]) -> bool:
+def has_returned(step: DurableStep, outcome: Exit[Any, Any]) -> bool:
     """Tell whether a step has its result. A declared failure is a reply to an ask, too."""
     if isinstance(outcome, FailedWith) and class_of(step.operation) in {Ask, AskEphemeral}:
         return not isinstance(outcome.error, AskFailed)

@@ -17,6 +17,7 @@ Invariants:
 * A machine that has raised `RunStuck` hands out no step, and has run no finalizer. The event at
   which it got stuck is still stored, so that no outcome is lost.
 * An exception that the program does not catch makes the run stuck: see `uncaught`.
+* What begins after a repair counts from the repair. Otherwise a refund would be past its timeout.
 * The order of the fiber engine's ready queue, and the numbers that are drawn from the seed, are a
   file format.
 """
@@ -59,6 +60,7 @@ from effactor_interpreters.durable.events import (
     JournalEvent,
     RunWait,
     TimeoutRank,
+    is_success,
     to_json,
 )
 from effactor_interpreters.durable.held_exceptions import (
@@ -66,6 +68,7 @@ from effactor_interpreters.durable.held_exceptions import (
     HeldException,
     LiveException,
     RunRaised,
+    marked_as_held,
 )
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.logged_errors import traceback_of, without_secrets
@@ -73,7 +76,7 @@ from effactor_interpreters.durable.metrics import function_of
 from effactor_interpreters.durable.past_events import PastEvents
 from effactor_interpreters.durable.performer import LOG, causes_of, error_of, with_traceback_of
 from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.requests import Requests, derived, text_of_program
+from effactor_interpreters.durable.requests import Requests, derived, has_returned, text_of_program
 from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
@@ -158,7 +161,9 @@ class _FailedStep(NamedTuple):
         """Tell whether another attempt of the step may avoid an exception."""
         if self.is_declared:  # then only `or_defect` makes it one, and any other is a bug
             return self.error is (uncaught.error if type(uncaught) is Failed else uncaught)
-        return any(link is self.error for link in causes_of(uncaught))
+        # A flow fails with the cause itself, without its wrapper.
+        raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error
+        return any(link is raised for link in causes_of(uncaught))
 
 
 @final
@@ -195,6 +200,8 @@ class Machine:
         timers: Its open timers.
         values: Encodes what it stores.
         event: The one to which the program reacts, or has last reacted.
+        time: What the program takes for now, in seconds since 1970: the time of that event, or of
+            a later repair.
         ending: How the run has ended; None while the program runs, and after an `Again`.
         again: The call with which the run continues, if the program has returned `Again`.
     """
@@ -234,7 +241,7 @@ class Machine:
         self._environment = environment
         self._first_context = copy_context()  # before the program has set any variable
         self._past = PastEvents()
-        self._judge = Judge(self._recorder, self._ask_copy, self._hold, question)
+        self._judge = Judge(self._recorder, self._ask_copy, self._hold, self._grant, question)
         self._discards = DiscardWatcher(checks_variables=True)
         self._stepping: Stepping[Any, Any] | None = None
 
@@ -242,6 +249,8 @@ class Machine:
         self.timers: Final = self._requests.timers
 
         self.event: JournalEvent = journal[0]
+        self.time: float = 0.0
+        self._continued_at = 0.0  # after the latest exception at which it was stuck
         self._cancellation: JournalEvent | None = None
         self._problem: RunStuck | None = None
         self._handled_error: BaseException | None = None  # by a do-block, in this reaction
@@ -438,6 +447,7 @@ class Machine:
         try:
             with self.values.naming_shared():
                 self._recorder.start(self.event)
+                self._set_time()
                 self._take(self.event)
                 self._recorder.found.has_ended = self.outcome is not None and not had_ended
                 self._check_reaction()
@@ -448,6 +458,14 @@ class Machine:
         finally:
             on_build.reset(watching)
             current_scope.reset(no_key)
+
+    def _set_time(self) -> None:
+        reaction = self._recorder.found
+        if reaction.was_held and not self.event.is_settled:
+            reaction.continued_at = self._environment.system.world.now().timestamp()
+        # It lasts, because the signals that `Again` has carried over come later, and are older.
+        self._continued_at = max(self._continued_at, reaction.continued_at)
+        self.time = max(self.event.at, self._continued_at)
 
     def _check_reaction(self) -> None:
         discard = self._discards.first_discard()
@@ -553,7 +571,7 @@ class Machine:
         if not self.is_open(event.key):
             self._recorder.found.was_ignored = True
             return
-        outcome = self.values.loads_exit(event.body)
+        outcome = self._outcome_in(event)
         if not event.is_settled:
             self.event = event._replace(detail=_detail_of(outcome))
         if not isinstance(outcome, Succeeded):
@@ -571,6 +589,16 @@ class Machine:
                 outcome = Succeeded(None)
         self._requests.settle(event.key, outcome)
 
+    def _outcome_in(self, event: JournalEvent) -> Exit[Any, Any]:
+        try:
+            return self.values.loads_exit(event.body)
+        except Undecodable as error:
+            # The fix of a bug may remove the class of its exception, and the verbs must still work.
+            was_held = self._recorder.found.was_held or event.is_resumed_step
+            if was_held and not is_success(event.body):
+                return Died(error)
+            raise
+
     def _take_resumption(self, event: JournalEvent) -> None:
         if not self.is_open(event.key):
             self._recorder.found.was_ignored = True
@@ -578,6 +606,8 @@ class Machine:
         if not event.is_settled:
             now = self._environment.system.world.now().timestamp()
             self.event = event._replace(detail=f"{RESUMED} {now!r}")
+            step = self._requests.step_at(event.key)
+            self._recorder.found.renews_key = has_returned(step, self._outcome_in(event))
         self._requests.repeat(event.key, float(self.event.detail.removeprefix(RESUMED)))
 
     def _take_signal(self, event: JournalEvent) -> None:
@@ -666,12 +696,17 @@ class Machine:
         if self._problem is not None:
             return True
         error = uncaught.error
-        live = LiveException(error, without_secrets(error), self.event, self.program, self.trace)
+        event = marked_as_held(self.event)
+        live = LiveException(error, without_secrets(error), event, self.program, self.trace)
         raised = RunRaised(self.run, self._describe(uncaught), live)
         if any(observer.answers_fail(raised) for observer in self._observers):
             return False
         self._problem = raised
         return True
+
+    def _grant(self, fiber: Fiber) -> None:
+        """Learn that a `retry` begins the attempt that an operator has granted."""
+        self._requests.extend_timeouts(fiber, self.time)
 
     def _describe(self, uncaught: Uncaught) -> HeldException:
         error = uncaught.error

@@ -85,14 +85,19 @@ class Judge:
         recorder: ReactionRecorder,
         ask_copy: Callable[[Question], bool],
         hold: Callable[[Uncaught], bool],
+        grant: Callable[[Fiber], None],
         question: Question | None,
     ) -> None:
-        """*hold* makes the run stuck, unless it returns False. Only a copy has a *question*."""
+        """*hold* makes the run stuck, unless it returns False. Only a copy has a *question*.
+
+        *grant* learns of the attempt that a `resume` gives to a `retry`.
+        """
         self.answer: bool | None = None
         self.first_raised: BaseException | None = None
         self._recorder = recorder
         self._ask_copy = ask_copy
         self._hold = hold
+        self._grant = grant
         self._question = question
         self._number = next(_NUMBERS)
         self._event = 0
@@ -135,12 +140,13 @@ class Judge:
         vars(defect)[_OWNER_MARK] = None
         self._retry_positions[id(defect)] = position
 
-    def repeats_attempt(self, position: str) -> bool:
+    def repeats_attempt(self, fiber: Fiber, position: str) -> bool:
         """Tell whether an operator has granted one more attempt to the `retry` that ends here."""
         used = self._recorder.found.granted_retries
         if position not in self._recorder.stored.granted_retries or position in used:
             return False
         used.append(position)
+        self._grant(fiber)
         return True
 
     def rule(self, fiber: Fiber, kind: int, error: object) -> Ruling:

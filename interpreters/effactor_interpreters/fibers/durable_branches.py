@@ -32,7 +32,7 @@ class ErrorJudge(Protocol):
     def made_defect(self, defect: BaseException, position: str) -> None:
         """Learn of a defect of `or_defect`. The *position* is that after its `retry`, or empty."""
 
-    def repeats_attempt(self, position: str) -> bool:
+    def repeats_attempt(self, fiber: Fiber, position: str) -> bool:
         """Tell whether an operator has granted one more attempt to the `retry` that ends here."""
         ...
 

@@ -419,7 +419,7 @@ def _is_granted_an_attempt(fiber: Fiber, source: AnyProgram) -> bool:
     """Tell whether an operator has resumed a durable run that was stuck at this `or_defect`."""
     if fiber.branch is None or type(source) is not Retry:
         return False
-    return fiber.branch.judge.repeats_attempt(fiber.branch.next_position)
+    return fiber.branch.judge.repeats_attempt(fiber, fiber.branch.next_position)
 
 
 def _as_defect(fiber: Fiber, source: AnyProgram, failure: object) -> BaseException:

@@ -71,7 +71,7 @@ _WRITE_EVENT_AS_OWNER: Final = f"""
     {{FOR_SHARE}} {_UNLESS_SETTLED}
     RETURNING (SELECT inbox_count FROM effactor_runs WHERE id = $1)
 """  # noqa: S608 - of constants
-_ANSWER_EVENT: Final = """
+_CHANGE_EVENT: Final = """
     UPDATE effactor_events SET kind = $3, detail = $4, reaction = $5
     WHERE run = $1 AND n = $2 AND NOT is_settled
 """
@@ -228,9 +228,12 @@ def answer(run: str, held: HeldException, answer: Repair | Literal["cancel"]) ->
     """Change the event at which a run is stuck. The row of the run is locked."""
     page = yield from read_page(run, held.event - 1, limit=1)
     for event in page.events:
-        answered = held.answered(event, answer)
-        changes = (answered.kind, answered.detail, answered.reaction)
-        yield from execute(_ANSWER_EVENT, run, held.event, *changes)
+        yield from change_unsettled(run, held.answered(event, answer))
+
+
+def change_unsettled(run: str, event: JournalEvent) -> Transaction[None]:
+    """Store the kind, the detail and the reaction of an event, unless it is settled."""
+    yield from execute(_CHANGE_EVENT, run, event.number, event.kind, event.detail, event.reaction)
 
 
 def continue_as_new(

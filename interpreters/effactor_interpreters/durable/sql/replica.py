@@ -444,8 +444,11 @@ class Replica:
 
         def refuse() -> Transaction[run_ownership.Refusal | None]:
             yield from journal.store_last_events(update)
-            if isinstance(error, RunRaised) and (yield from _cancel_in_its_place(error)):
-                return None
+            if isinstance(error, RunRaised):
+                assert error.live is not None
+                yield from journal.change_unsettled(driver.run, error.live.event)
+                if (yield from _cancel_in_its_place(error)):
+                    return None
             owned = update.ownership
             seen = driver.inbox_count
             return (

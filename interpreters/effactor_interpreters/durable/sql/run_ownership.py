@@ -9,6 +9,7 @@ Invariants:
 * A released run wakes at once if its inbox has an item that its owner has not seen.
 * A run becomes stuck only when each living replica has refused it. A new replica tries it again.
   An exception makes it stuck at once, because only the process that has met it has its frames.
+* A replica whose code does not fit hides no exception from the operator, unless it is alone.
 * The process that makes a run stuck logs an error. An exception is logged once.
 * Whenever a replica joins or leaves, the first run in the line of each limit wakes. So the size in
   the code of a deployment counts at the latest when the last replica with the old code has left.
@@ -160,6 +161,7 @@ _REFUSE: Final = """
         strikes = CASE WHEN $8 THEN strikes ELSE 0 END
     WHERE id = $1
 """
+_IS_UNSETTLED: Final = "SELECT 1 FROM effactor_events WHERE run = $1 AND n = $2 AND NOT is_settled"
 _STATES: Final = sorted(get_args(State))
 # As ranges of an index. With NOT IN, each start of a process would read all runs.
 _HAS_UNKNOWN_STATE: Final = " OR ".join(
@@ -479,11 +481,14 @@ def refuse(
     refusers = living & {ownership.owner, *str(refused_by).split()}
     is_stuck = refusers == living
     held = error.held if isinstance(error, RunRaised) else None
-    is_new_exception = held is not None and not held.is_like(HeldException.loads(exception))
-    if held is None:
-        exception = ""
-    elif is_new_exception:  # otherwise the stored one has the frames of the step
-        exception = held.dumps()
+    stored = HeldException.loads(exception)
+    is_new_exception = held is not None and not held.is_like(stored)
+    if held is not None and not is_new_exception:
+        held = stored  # which has the frames of the step
+    elif held is None and stored is not None and len(living) > 1:
+        # In a rolling deployment, `resume` and `fail` are for the replicas that fit.
+        is_still_there = yield from execute(_IS_UNSETTLED, ownership.run, stored.event)
+        held = stored if is_still_there else None
     if is_stuck or held is not None:
         state = "stuck"
     difference = ""
@@ -502,10 +507,10 @@ def refuse(
         " ".join(sorted(refusers)),
         state,
         now,
-        as_text(error.reason),
+        as_text(error.reason if held is None else held.reason),
         difference,
         is_suspect,
-        exception,
+        "" if held is None else held.dumps(),
     )
     return Refusal(is_stuck, is_new_exception)
 

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 
 from effactor.errors import RunStuck
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.damage import readable, waits_in
-from effactor_interpreters.durable.engine import RunStatus, State, decode_progress, with_exception
+from effactor_interpreters.durable.engine import (
+    RunStatus,
+    State,
+    decode_progress,
+    with_exception,
+    with_stuck_children,
+)
 from effactor_interpreters.durable.held_exceptions import HeldException
-from effactor_interpreters.durable.run_steps import exit_signal, signal_text
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.journal import UNREAD
 from effactor_interpreters.durable.sql.run_ownership import (
@@ -53,7 +57,7 @@ _READ_CHILDREN: Final = """
     LIMIT $2
 """
 _READ_STUCK_CHILDREN: Final = """
-    SELECT child FROM effactor_children JOIN effactor_runs ON id = child
+    SELECT parent, child FROM effactor_children JOIN effactor_runs ON id = child
     WHERE parent {IN $1} AND is_awaited AND state = 'stuck'
 """
 _COUNT_STUCK_PERMITS: Final = """
@@ -179,12 +183,10 @@ def _naming_stuck_children(listed: list[RunStatus]) -> Transaction[list[RunStatu
     if not parents:
         return listed
     rows = yield from execute(_READ_STUCK_CHILDREN, parents)
-    stuck = {signal_text(exit_signal(child)) for [child] in rows}
-
-    def named(wait: str) -> str:
-        return f"{wait}, which is stuck" if wait in stuck else wait
-
-    return [replace(each, waits=tuple(map(named, each.waits))) for each in listed]
+    stuck: dict[str, list[str]] = {}
+    for parent, child in rows:
+        stuck.setdefault(parent, []).append(str(child))
+    return [with_stuck_children(each, stuck.get(each.id, ())) for each in listed]
 
 
 def _status_of(row: _StatusRow, signals_in_inbox: list[str], values: Values) -> RunStatus:

@@ -23,7 +23,7 @@ from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.engine import report_repetition, take_turns
-from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.events import JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.performer import LOG, StepOutcome
 from effactor_interpreters.durable.run_steps import (
@@ -526,7 +526,7 @@ def _answered_journal(state: WorkflowState) -> list[JournalEvent]:
 def _outlasts_exception(state: WorkflowState, news: News) -> bool:
     """Tell whether a stuck run keeps news. As on SQL, it repeats the steps that have no result."""
     if isinstance(news, StepNews):
-        return _is_outcome(state, news) and news.body.startswith('{"$ok"')
+        return _is_outcome(state, news) and is_success(news.body)
     return not isinstance(news, RepairNews)
 
 

@@ -28,12 +28,13 @@ from effactor_interpreters.durable.engine import (
     StartedRun,
     decode_progress,
     with_exception,
+    with_stuck_children,
 )
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.held_exceptions import RunRaised, refusal_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
-from effactor_interpreters.durable.run_steps import awaited_limits
+from effactor_interpreters.durable.run_steps import awaited_limits, exit_signal, signal_text
 from effactor_interpreters.durable.state_machine import DAMAGED, TERMINATED
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import listing, memo, same_store
@@ -379,10 +380,22 @@ class TemporalEngine:
             unread_signals=await memo.unread_at_end(description),
         )
         if status.state == "running":
-            return await _with_latest_decision(status, reader)
+            status = await _with_latest_decision(status, reader)
+            return with_stuck_children(status, await self._stuck_children(status, reader))
         if status.state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
             return replace(status, reason=await self._reason_of_end(status.id, description.run_id))
         return status
+
+    async def _stuck_children(self, status: RunStatus, reader: WorkflowReader) -> list[str]:
+        """List the stuck ones of the children in the waits of a status, which are at most 20."""
+        stuck: list[str] = []
+        for pending in reader.description.raw_description.pending_children:
+            child = pending.workflow_id
+            if signal_text(exit_signal(child)) in status.waits:
+                with suppress(LookupError):  # deleted meanwhile
+                    if await _is_stuck(await WorkflowReader.of(self._connection, child)):
+                        stuck.append(child)
+        return stuck
 
     async def _reason_of_end(self, run: str, execution: str) -> str:
         try:
@@ -514,6 +527,12 @@ def _state_of(workflow: WorkflowExecution) -> State:
 
 def _closed_at(workflow: WorkflowExecution) -> float:
     return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
+
+
+async def _is_stuck(reader: WorkflowReader) -> bool:
+    if _state_of(reader.description) != "running":
+        return False
+    return bool(await reader.stuck_reason()) or (await reader.latest_decision()).held is not None
 
 
 async def _with_latest_decision(status: RunStatus, reader: WorkflowReader) -> RunStatus:
