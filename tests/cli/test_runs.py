@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 ORDERS = """
 import asyncio, sys
+from contextlib import suppress
 from dataclasses import dataclass
 from effactor import (
     Actor, ActorSystem, Message, free_ask, free_call, free_signal, handler, program, virtual
@@ -153,6 +154,19 @@ async def begin_work(where, count):
     ) as durable:
         await durable.start(working(count), id="work")
         await HANGS.wait()
+
+async def crash_at_work():
+    global HANGS
+    HANGS = asyncio.Event()
+    for _ in range(2):
+        HANGS.clear()
+        with suppress(KeyError):
+            async with ActorSystem() as system, Durable(
+                system, "shop.db", [working], grace_period=0
+            ) as durable:
+                await durable.start(working(0), id="work")
+                await HANGS.wait()
+                raise KeyError
 
 async def own():
     async with ActorSystem() as system, Durable(
@@ -316,6 +330,17 @@ def test_show_says_in_words_whether_a_permit_was_granted(shell: Shell) -> None:
         "take a permit of Limit 'door' -> waits in line",
         "permit of Limit 'door' -> granted, usable from TIME UTC",
     ]
+
+
+@pytest.mark.search
+def test_show_marks_a_takeover_and_its_repeated_step(shell: Shell) -> None:
+    shell.write("purchases.py", ORDERS)
+    python("crash_at_work()")
+    takeover, repeated = [line for line in lines(shell, "show shop.db work") if line[:3] == "at "]
+    assert takeover.startswith("at TIME: takeover by ")
+    assert repeated == "at TIME: repeated call work(1, True)"
+    marks = data(shell, "show shop.db work")["marks"]
+    assert [mark["kind"] for mark in marks] == ["takeover", "repeated"]
 
 
 def test_no_command_creates_tables_or_shows_the_password(

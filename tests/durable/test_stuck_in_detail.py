@@ -49,7 +49,7 @@ from effactor.agents import AgentActor
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
-from effactor.programs import step_attempt, step_key
+from effactor.programs import Again, step_attempt, step_key
 from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
@@ -270,6 +270,50 @@ async def test_after_a_fix_the_time_is_that_of_the_fix_also_in_a_replay() -> Non
     began, ended = await life(version(len))
     assert abs((began - fixed_at).total_seconds()) < 1
     assert round((ended - began).total_seconds()) == 3 * DAY
+
+
+@simulated
+async def test_a_timeout_counts_from_the_fix_of_a_forgotten_yield_from_too() -> None:
+    provider = Provider()
+
+    @program
+    def block(*, is_fixed: bool) -> Do[str, Timeout]:
+        yield from provider.step("charge")
+        if not is_fixed:
+            provider.step("ship")
+        return (yield from provider.step("ship").timeout(30))
+
+    with pytest.raises(RunStuck, match="does not run it"):
+        await life(block(is_fixed=False))
+    await asyncio.sleep(DAY)
+    assert await life(block(is_fixed=True)) == "ship"
+
+
+@program
+def rounds(number: int) -> Do[Any, Timeout]:
+    if number == 1 and BUGS:
+        raise KeyError(number)
+    yield from free_signal("next")
+    yield from free_sleep(1).timeout(30)
+    return Again(rounds(1)) if number == 0 else "done"
+
+
+BUGS: list[str] = []
+
+
+@simulated
+async def test_a_run_that_is_stuck_right_after_again_keeps_its_signals_and_its_time() -> None:
+    BUGS.append("a bug")
+    async with process(rounds) as durable:
+        await durable.start(rounds(0), id="r")
+        for _ in range(2):
+            await durable.signal("r", "next")
+        await asyncio.sleep(DAY)
+        BUGS.clear()
+        fixed_at = datetime.now(UTC)
+        await durable.resume("r")
+        assert await durable.result("r") == "done"
+    assert round((datetime.now(UTC) - fixed_at).total_seconds()) == 1
 
 
 @simulated

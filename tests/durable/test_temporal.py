@@ -362,9 +362,10 @@ async def intercepted(engine: Engine, around: Any) -> None:
 
 
 async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
-    engine: Engine, monkeypatch: pytest.MonkeyPatch
+    engine: Engine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(workflow, "HEARTBEAT_TIMEOUT", timedelta(seconds=0.3))
+    caplog.set_level("INFO", "effactor.durable")
     CALLS.clear()
 
     async def vanish(execute: Callable[[], Awaitable[Any]]) -> Any:
@@ -379,6 +380,8 @@ async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
         with pytest.raises(RunStuck, match="lost 5 times during the step `call length"):
             await ticking(durable.run(main(), id=engine.id))
         assert CALLS == ["lost"] * 5
+        assert f"takeover of a step of the run '{engine.id}'" in caplog.text
+        assert "repeats the step `call length('abc')` with the same key" in caplog.text
         CALLS.append("mended")
         monkeypatch.undo()
         await durable.signal(engine.id, "any")

@@ -118,7 +118,7 @@ class Reaction:
         raises: Whether an operator has let the exceptions that nothing catches unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
-        was_held: Whether the run has been stuck here, at an exception.
+        was_held: Whether the run has been stuck here.
         continued_at: If so, when it has got past that. What begins now counts from this time.
         renews_key: Whether the step that `resume` repeats has had a reply, and so gets a new key.
         has_ended: Whether the program has ended.

@@ -415,7 +415,10 @@ class Machine:
             self._feed(event)
         except RunStuck:
             # It is stored unsettled, so that its outcome is kept for code that fits.
-            self._unstored.append(self.event)
+            # An exception gets its mark only if it is held: one that this code merely cannot
+            # decode must wait for code that can.
+            is_error = kind == "step" and not is_success(body)
+            self._unstored.append(self.event if is_error else marked_as_held(self.event))
             raise
 
     def _feed(self, event: JournalEvent) -> None:
