@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import time
 import traceback
 from contextlib import suppress
 from datetime import UTC, datetime
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
@@ -19,6 +21,7 @@ from lives import (
     Note,
     Read,
     as_main,
+    engine_of,
     events_of,
     let_fail,
     life,
@@ -46,10 +49,12 @@ from effactor import (
     virtual,
 )
 from effactor.agents import AgentActor
+from effactor.coordination import Limit
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
 from effactor.programs import Again, step_attempt, step_key
+from effactor_interpreters.durable.sql import journal, run_ownership
 from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
@@ -242,6 +247,76 @@ async def test_a_run_is_replayed_after_each_verb_and_no_settled_event_changes() 
             await life(body)
         assert (await events_of(other))[: len(settled)] == settled
     assert provider.calls == ["first", "flaky", "flaky"]
+
+
+@simulated
+async def test_the_store_refuses_to_change_a_settled_event() -> None:
+    await life(free_call(abs, 1))
+    async with outsider() as other:
+        before = await events_of(other)
+        change = partial(journal.change_unsettled, "r", before[1]._replace(kind="set aside"))
+        await engine_of(other).database.write(change)
+        assert await events_of(other) == before
+
+
+@simulated
+async def test_a_replica_that_replays_a_stuck_run_loses_it_to_a_repair() -> None:
+    with pytest.raises(RunStuck):
+        await life(Provider().step("flaky"))
+    async with outsider() as other:
+        database = engine_of(other).database
+        await other.signal("r", "wake up")
+        [claim] = await database.write(partial(run_ownership.claim, "slow", time.time() + 1, 1))
+        await other.resume("r")
+        with pytest.raises(run_ownership.LostRun):
+            await database.write(partial(run_ownership.fence, claim.ownership))
+
+
+@simulated
+async def test_two_exceptions_of_one_reaction_are_judged_each_for_itself() -> None:
+    @program
+    def block() -> Do[None]:
+        with suppress(ValueError):
+            yield from pure("no number").map(int).ensure(pure(None))
+        yield from pure("no number").map(float).ensure(pure(None))
+
+    with pytest.raises(RunStuck, match="to float"):
+        await life(block())
+
+
+@simulated
+async def test_no_outer_timeout_fires_before_that_of_the_resumed_step() -> None:
+    provider = Provider(failures=1)
+    main = as_main(provider.step("flaky").timeout(5).timeout(60))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(DAY)
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+
+
+@simulated
+async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
+    provider = Provider()
+
+    def version(size: int) -> Any:
+        @program
+        def job(role: str) -> Do[Any]:
+            work = free_signal("never") if role == "holder" else provider.step(role)
+            guarded = Limit("door", size).with_permit(work)
+            bug = free_sleep(1).then(provider.step("flaky"))
+            return (yield from gather([guarded, bug]) if role == "stuck" else guarded)
+
+        return job
+
+    old = version(1)
+    async with process(old) as durable:
+        for role in ("holder", "stuck", "last"):
+            await durable.start(old(role), id=role)
+            await asyncio.sleep(60)
+    async with process(version(3)):
+        await asyncio.sleep(60)
+    assert provider.calls == ["flaky", "last"]
 
 
 @simulated

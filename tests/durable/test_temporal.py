@@ -50,7 +50,12 @@ from effactor.programs import Again
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.temporal import worker, workflow
-from effactor_interpreters.durable.temporal.workflow_state import SignalNews, WorkflowState
+from effactor_interpreters.durable.temporal.workflow_state import (
+    REPAIR,
+    RepairNews,
+    SignalNews,
+    WorkflowState,
+)
 from orders import Order
 
 if TYPE_CHECKING:
@@ -386,6 +391,20 @@ async def test_a_step_whose_worker_is_lost_each_time_is_stuck_until_a_signal(
         monkeypatch.undo()
         await durable.signal(engine.id, "any")
         assert await ticking(durable.result(engine.id)) == 3
+
+
+async def test_a_repair_that_is_meant_for_an_earlier_exception_does_nothing(engine: Engine) -> None:
+    main = as_main(free_call(int, "no number"))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id=engine.id)
+        await durable.resume(engine.id)
+        with pytest.raises(RunStuck):
+            await durable.result(engine.id)
+        handle = (await connected(engine.where)).get_workflow_handle(engine.id)
+        await handle.signal(REPAIR, RepairNews("fail", event=1).payload())
+        with pytest.raises(RunStuck):
+            await durable.result(engine.id)
 
 
 async def entered_and_left() -> None:
