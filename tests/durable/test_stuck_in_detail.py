@@ -56,6 +56,7 @@ from effactor.interpreters import simulate
 from effactor.programs import Again, step_attempt, step_key
 from effactor_interpreters.durable.sql import journal, run_ownership
 from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -270,6 +271,23 @@ async def test_a_replica_that_replays_a_stuck_run_loses_it_to_a_repair() -> None
         await other.resume("r")
         with pytest.raises(run_ownership.LostRun):
             await database.write(partial(run_ownership.fence, claim.ownership))
+
+
+@pytest.mark.parametrize("column", ["generation", "inbox_count"])
+@simulated
+async def test_a_stuck_run_whose_row_is_then_damaged_says_so_and_can_be_terminated(
+    column: str,
+) -> None:
+    main = as_main(Provider().step("flaky"))
+    async with process(main) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id="r")
+        damage = partial(execute, f"UPDATE effactor_runs SET {column} = 'x'")  # noqa: S608
+        await engine_of(durable).database.write(damage)
+    async with process(main) as durable:
+        with pytest.raises(RunStuck, match=f"its row is damaged, in {column}"):
+            await durable.result("r")
+        assert await durable.terminate("r")
 
 
 @simulated

@@ -20,7 +20,7 @@ from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
-from effactor_interpreters.durable.sql.run_ownership import LostRun
+from effactor_interpreters.durable.sql.run_ownership import LostRun, fence
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
@@ -219,9 +219,11 @@ def append(update: RunUpdate, now: float, *, is_harmless: bool) -> Transaction[i
 
 def store_last_events(update: RunUpdate) -> Transaction[None]:
     """Store the events up to the one at which a run got stuck, so that no outcome is lost."""
-    yield from _lock_as_owner(update)
     if update.events:
+        yield from _lock_as_owner(update)
         yield from _store(update)
+    else:
+        yield from fence(update.ownership)  # it reads no count, which may be what is damaged
 
 
 def answer(run: str, held: HeldException, answer: Repair | Literal["cancel"]) -> Transaction[None]:
