@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import time
 import traceback
 from contextlib import suppress
-from typing import Any
+from datetime import UTC, datetime
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
 from effort import scaled
@@ -13,10 +16,12 @@ from hypothesis import given, settings
 from lives import (
     DAY,
     Book,
+    BusyError,
     Knock,
     Note,
     Read,
     as_main,
+    engine_of,
     events_of,
     let_fail,
     life,
@@ -25,6 +30,7 @@ from lives import (
     simulated,
 )
 from random_workflows import Node, Outside, raising_workflows
+from typing_extensions import override
 
 from effactor import (
     ActorSystem,
@@ -34,7 +40,7 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
+    free_now,
     free_signal,
     free_sleep,
     gather,
@@ -42,10 +48,18 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.agents import AgentActor
+from effactor.coordination import Limit
 from effactor.errors import Failed, RunCancelled, RunStuck
+from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
-from effactor.programs import step_attempt, step_key
+from effactor.programs import Again, step_attempt, step_key
+from effactor_interpreters.durable.sql import journal, run_ownership
 from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 class Provider:
@@ -237,6 +251,93 @@ async def test_a_run_is_replayed_after_each_verb_and_no_settled_event_changes() 
 
 
 @simulated
+async def test_the_store_refuses_to_change_a_settled_event() -> None:
+    await life(free_call(abs, 1))
+    async with outsider() as other:
+        before = await events_of(other)
+        change = partial(journal.change_unsettled, "r", before[1]._replace(kind="set aside"))
+        await engine_of(other).database.write(change)
+        assert await events_of(other) == before
+
+
+@simulated
+async def test_a_replica_that_replays_a_stuck_run_loses_it_to_a_repair() -> None:
+    with pytest.raises(RunStuck):
+        await life(Provider().step("flaky"))
+    async with outsider() as other:
+        database = engine_of(other).database
+        await other.signal("r", "wake up")
+        [claim] = await database.write(partial(run_ownership.claim, "slow", time.time() + 1, 1))
+        await other.resume("r")
+        with pytest.raises(run_ownership.LostRun):
+            await database.write(partial(run_ownership.fence, claim.ownership))
+
+
+@pytest.mark.parametrize("column", ["generation", "inbox_count"])
+@simulated
+async def test_a_stuck_run_whose_row_is_then_damaged_says_so_and_can_be_terminated(
+    column: str,
+) -> None:
+    main = as_main(Provider().step("flaky"))
+    async with process(main) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id="r")
+        damage = partial(execute, f"UPDATE effactor_runs SET {column} = 'x'")  # noqa: S608
+        await engine_of(durable).database.write(damage)
+    async with process(main) as durable:
+        with pytest.raises(RunStuck, match=f"its row is damaged, in {column}"):
+            await durable.result("r")
+        assert await durable.terminate("r")
+
+
+@simulated
+async def test_two_exceptions_of_one_reaction_are_judged_each_for_itself() -> None:
+    @program
+    def block() -> Do[None]:
+        with suppress(ValueError):
+            yield from pure("no number").map(int).ensure(pure(None))
+        yield from pure("no number").map(float).ensure(pure(None))
+
+    with pytest.raises(RunStuck, match="to float"):
+        await life(block())
+
+
+@simulated
+async def test_no_outer_timeout_fires_before_that_of_the_resumed_step() -> None:
+    provider = Provider(failures=1)
+    main = as_main(provider.step("flaky").timeout(5).timeout(60))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(DAY)
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+
+
+@simulated
+async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
+    provider = Provider()
+
+    def version(size: int) -> Any:
+        @program
+        def job(role: str) -> Do[Any]:
+            work = free_signal("never") if role == "holder" else provider.step(role)
+            guarded = Limit("door", size).with_permit(work)
+            bug = free_sleep(1).then(provider.step("flaky"))
+            return (yield from gather([guarded, bug]) if role == "stuck" else guarded)
+
+        return job
+
+    old = version(1)
+    async with process(old) as durable:
+        for role in ("holder", "stuck", "last"):
+            await durable.start(old(role), id=role)
+            await asyncio.sleep(60)
+    async with process(version(3)):
+        await asyncio.sleep(60)
+    assert provider.calls == ["flaky", "last"]
+
+
+@simulated
 async def test_other_timers_count_as_in_a_downtime() -> None:
     provider = Provider(failures=1)
     waiting = free_signal("never").timeout(60).or_else(pure("late"))
@@ -248,18 +349,140 @@ async def test_other_timers_count_as_in_a_downtime() -> None:
         assert await asyncio.wait_for(durable.result("r"), 1) == ["flaky", "late"]
 
 
-@program
-def bad_child() -> Do[None]:
-    yield from free_call(int, "no number")
+@simulated
+async def test_after_a_fix_the_time_is_that_of_the_fix_also_in_a_replay() -> None:
+    def version(read: Callable[[str], int]) -> Program[Any, Any]:
+        waiting = free_signal("never").timeout(3 * DAY).or_else(free_now())
+        return pure("no number").map(read).then(gather([free_now(), waiting]))
+
+    with pytest.raises(RunStuck):
+        await life(version(int))
+    await asyncio.sleep(DAY)
+    fixed_at = datetime.now(UTC)
+    await life(version(len), DAY)
+    began, ended = await life(version(len))
+    assert abs((began - fixed_at).total_seconds()) < 1
+    assert round((ended - began).total_seconds()) == 3 * DAY
 
 
 @simulated
-async def test_the_status_of_a_parent_says_which_child_is_stuck() -> None:
-    main = as_main(free_run(bad_child(), id="child"))
-    async with process(main, bad_child) as durable:
+async def test_a_timeout_counts_from_the_fix_of_a_forgotten_yield_from_too() -> None:
+    provider = Provider()
+
+    @program
+    def block(*, is_fixed: bool) -> Do[str, Timeout]:
+        yield from provider.step("charge")
+        if not is_fixed:
+            provider.step("ship")
+        return (yield from provider.step("ship").timeout(30))
+
+    with pytest.raises(RunStuck, match="does not run it"):
+        await life(block(is_fixed=False))
+    await asyncio.sleep(DAY)
+    assert await life(block(is_fixed=True)) == "ship"
+
+
+@program
+def rounds(number: int) -> Do[Any, Timeout]:
+    if number == 1 and BUGS:
+        raise KeyError(number)
+    yield from free_signal("next")
+    yield from free_sleep(1).timeout(30)
+    return Again(rounds(1)) if number == 0 else "done"
+
+
+BUGS: list[str] = []
+
+
+@simulated
+async def test_a_run_that_is_stuck_right_after_again_keeps_its_signals_and_its_time() -> None:
+    BUGS.append("a bug")
+    async with process(rounds) as durable:
+        await durable.start(rounds(0), id="r")
+        for _ in range(2):
+            await durable.signal("r", "next")
+        await asyncio.sleep(DAY)
+        BUGS.clear()
+        fixed_at = datetime.now(UTC)
+        await durable.resume("r")
+        assert await durable.result("r") == "done"
+    assert round((datetime.now(UTC) - fixed_at).total_seconds()) == 1
+
+
+@simulated
+async def test_an_attempt_that_resume_grants_gets_its_timeouts_anew() -> None:
+    provider = Provider(failures=2)
+    main = as_main(provider.step("flaky", 9).timeout(1).retry(1).or_defect().timeout(100))
+    async with process(main) as durable:
         await durable.start(main(), id="r")
+        await asyncio.sleep(DAY)
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+    assert provider.keys_of("flaky") == 1
+
+
+@simulated
+async def test_a_replica_whose_code_does_not_fit_does_not_hide_the_exception() -> None:
+    provider = Provider(failures=1)
+    new = as_main(provider.step("flaky"))
+    old = as_main(provider.step("other"))
+    url = "postgresql://db/shop"
+    async with process(new, path=url) as durable, process(old, path=url):
+        await durable.start(new(), id="r")
         await asyncio.sleep(60)
-        assert (await durable.status("r")).waits == ("child run 'child', which is stuck",)
+        assert "has raised ConnectionError" in (await durable.status("r")).reason
+        await durable.resume("r")
+        assert await durable.result("r") == "flaky"
+
+
+@simulated
+async def test_a_fix_that_does_not_fit_is_named_by_the_only_replica() -> None:
+    provider = Provider()
+    with pytest.raises(RunStuck):
+        await life(provider.step("flaky"))
+    async with process(as_main(provider.step("other"))) as durable:
+        await asyncio.sleep(60)
+        assert "but this code begins" in (await durable.status("r")).reason
+
+
+class Clerk(AgentActor[str, str]):
+    provider: ClassVar[Provider]
+
+    @override
+    async def execute(self, input: str, /) -> str:
+        return await self.provider.act(input)
+
+
+FLOWS: dict[str, Flow[Any, Any]] = {
+    "one": agent(Clerk),
+    "chain": agent(Clerk).flat_map(agent(Clerk)),
+    "limited": agent(Clerk).concurrency(1),
+    "zip": agent(Clerk).zip(agent(Clerk)),
+}
+
+
+@pytest.mark.parametrize("name", FLOWS)
+@simulated
+async def test_the_exception_of_an_agent_in_a_flow_is_held_back(name: str) -> None:
+    provider = Provider(failures=1)
+    Clerk.provider = provider
+    flow = FLOWS[name].to_program(("flaky", "other") if name == "zip" else "flaky")
+    main = as_main(flow.ensure(provider.step("tidy")))
+    async with process(main) as durable:
+        with pytest.raises(RunStuck, match="has raised ConnectionError") as raised:
+            await durable.run(main(), id="r")
+        assert type(raised.value.__cause__) is ConnectionError
+        assert "tidy" not in provider.calls
+        await durable.resume("r")
+        await durable.result("r")
+    assert provider.keys_of("flaky") == provider.calls.count("flaky") - 1
+
+
+@simulated
+async def test_refine_declares_the_exception_of_an_agent() -> None:
+    Clerk.provider = Provider()
+    with pytest.raises(ConnectionError):
+        await life(agent(Clerk).to_program("flaky").refine(ConnectionError))
 
 
 def raises_deep() -> None:
@@ -365,6 +588,26 @@ async def test_an_ask_that_has_had_a_declared_failure_is_a_new_step() -> None:
     book = virtual(Book, "b")
     attempt = free_ask(book, Note("a")).then(free_ask(book, Knock()))
     assert await life(attempt.retry(1).lash(lambda error: pure(error.args))) == (2,)
+
+
+@pytest.mark.parametrize("retries", [0, 1])
+@simulated
+async def test_an_ask_that_has_had_a_reply_is_resumed_as_a_new_step(
+    retries: int,
+) -> None:
+    book = virtual(Book, "ada")
+    knock = free_ask(book, Knock())
+    main = as_main((knock.retry(retries) if retries else knock).or_defect())
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(60)
+    async with ActorSystem(store="shop.db") as system:
+        await system.run_free(free_ask(book, Note("meanwhile")))
+    async with process(main) as durable:
+        await durable.resume("r")
+        with pytest.raises(RunStuck) as raised:
+            await durable.result("r")
+    assert repr(raised.value.__cause__) == repr(BusyError(1))  # the actor has counted anew
 
 
 @simulated
