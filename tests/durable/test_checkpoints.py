@@ -394,18 +394,14 @@ async def test_an_exception_that_was_handled_stays_when_the_attempt_fails_later(
 
 
 @pytest.mark.search
+@pytest.mark.parametrize("options", [None, SendOptions(id="one")])
 @simulated
-async def test_the_retry_of_a_program_begins_anew_unless_it_keeps_the_id() -> None:
+async def test_the_retry_of_an_ask_without_a_reply_keeps_its_checkpoints(
+    options: SendOptions | None,
+) -> None:
     OUTSIDE.reset()
-    await life(_retried(None))
-    assert list(OUTSIDE.paid.values()) == [1, 1]
-    OUTSIDE.reset()
-    await life(_retried(SendOptions(id="one")), path="other.db")
+    await life(free_ask(Payer, Task([1, 0]), options=options).retry(1))
     assert OUTSIDE.calls == [1]
-
-
-def _retried(options: SendOptions | None) -> Any:
-    return free_ask(Payer, Task([1, 0]), options=options).retry(1)
 
 
 @pytest.mark.search

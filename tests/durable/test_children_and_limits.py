@@ -53,13 +53,23 @@ async def noted(text: str) -> None:
     await until(lambda: text in SEEN)
 
 
-async def result_of(engine: Engine, main: Callable[[], Program[Any, Any]], *others: Any) -> Any:
+async def result_of(
+    engine: Engine,
+    main: Callable[[], Program[Any, Any]],
+    *others: Any,
+    has_stuck_child: bool = False,
+) -> Any:
     """Run a program to its end, also under `run_free`."""
     SEEN.clear()
     if engine.where is None:
         async with ActorSystem() as system:
             return await system.run_free(main())
     async with engine.process(main, *others) as durable:
+        if has_stuck_child:
+            await durable.start(main(), id=engine.id)
+            await until(lambda: durable.runs("stuck", prefix=engine.id))
+            [child] = await durable.runs("stuck", prefix=engine.id)
+            await durable.fail(child.id)
         return await ticking(let_fail(durable, main(), engine.id))
 
 
@@ -86,7 +96,7 @@ def four_children() -> Do[list[Any]]:
 @pytest.mark.search
 @also_under_run_free
 async def test_a_parent_gets_the_result_failure_or_defect_of_its_child(engine: Engine) -> None:
-    *exits, defect = await result_of(engine, four_children, end_as)
+    *exits, defect = await result_of(engine, four_children, end_as, has_stuck_child=True)
     assert exits == [Succeeded("well"), Succeeded("well"), FailedWith("no stock")]
     assert isinstance(defect, Died)
     assert repr(defect.defect) == "BusyError(7)"

@@ -555,7 +555,7 @@ async def test_prune_deletes_old_runs_and_replies(engine: Engine) -> None:
 
 
 @program
-def noted_and_failed() -> Do[Any, Any]:
+def noted_and_stuck() -> Do[Any, Any]:
     yield from noted("a")
     yield from free_sleep(1)
     raise BusyError
@@ -563,11 +563,11 @@ def noted_and_failed() -> Do[Any, Any]:
 
 @pytest.mark.search
 @once_on_temporal
-async def test_prune_keeps_the_replies_that_a_young_failed_run_may_need(engine: Engine) -> None:
-    async with engine.process(noted_and_failed, noted) as durable:
-        with pytest.raises(BusyError):
-            await durable.run(noted_and_failed(), id=engine.id)
-        await until(partial(durable.runs, "failed"))
+async def test_prune_keeps_the_replies_that_a_young_stuck_run_may_need(engine: Engine) -> None:
+    async with engine.process(noted_and_stuck, noted) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(noted_and_stuck(), id=engine.id)
+        await until(partial(durable.runs, "stuck"))
         age = time.time() - (await durable.status(engine.id)).changed.timestamp()
         assert await durable.prune(age + 0.9) == 0  # the reply is older than that, and the end not
         assert await durable.run(noted("a"), id=f"{engine.id} again") == 1

@@ -469,7 +469,7 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
     [
         (fail(BusyError()), "WARNING", "BusyError"),
         (free_signal("ok").timeout(1), "WARNING", "Timeout: signal 'ok' did not end within 1 s"),
-        (fail(HandlerFailed("/book", Read(), KeyError())), "ERROR", "HandlerFailed"),
+        (fail(HandlerFailed("/book", Read(), KeyError())), "ERROR", "KeyError"),
         (pure("x").map(int), "ERROR", "ValueError"),
     ],
 )
@@ -485,7 +485,8 @@ def test_an_ordinary_failure_is_no_error_in_the_log(
 
     run()
     assert {record.levelname for record in caplog.records} == {level}
-    assert f"the run 'r' has failed: {reason}" in caplog.text
+    end = "has failed:" if level == "WARNING" else "is stuck: its code has raised"
+    assert f"the run 'r' {end} {reason}" in caplog.text
 
 
 @pytest.mark.search

@@ -237,12 +237,12 @@ def secretive_child(text: str, is_first: bool) -> Do[Any]:
 
 
 @program
-def declining_child(text: str) -> Do[None]:
-    yield from free_call(decline, text)
+def declining_child(text: str) -> Do[None, ValueError]:
+    yield from free_call(decline, text).refine(ValueError)
 
 
 @program
-def secretive_parent(text: str, child: str) -> Do[Any]:
+def secretive_parent(text: str, child: str) -> Do[Any, ValueError]:
     with suppress(ValueError):
         yield from free_run(declining_child(text))
     texts = yield from free_run(secretive_child(text, True), id=child)

@@ -44,6 +44,7 @@ class LogToNotes(logging.Handler):
         text = self.format(record)
         # asyncpg leaves this error in a future if an attempt to connect is canceled.
         is_expected = record.exc_info is None or "unexpected connection_lost() call" in text
+        is_expected |= "has raised KeyError" in record.getMessage()  # the bug of some orders
         note("logged" if is_expected else "crashed", text)
 
 

@@ -152,10 +152,10 @@ async def _sell_tickets(durable: Durable, payments: Payments) -> None:
 
 
 def _read_tables() -> Transaction[Tables]:
-    """Read all tables but that of the replicas, so that no run of the copy has a living owner."""
+    """Read the tables. The copy has no living owner of a run, and belongs to no service."""
     tables: Tables = {}
     for table in re.findall(r"CREATE TABLE IF NOT EXISTS (\w+)", schema()):
-        if table != "effactor_replicas":
+        if table not in {"effactor_replicas", "effactor_service"}:
             rows = yield from execute(f"SELECT * FROM {table} ORDER BY 1, 2")  # noqa: S608
             tables[table] = [list(row) for row in rows]
     return tables

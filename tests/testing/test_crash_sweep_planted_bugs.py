@@ -354,7 +354,7 @@ BUGS = [
     Bug(calls, "was down for 34,", ONCE, "pay_with_the_date"),
     Bug(asks, "died inside a step", ONCE | {"on_start": spawn_cashier}),
     Bug(performs, "died inside a step", ONCE | {"handlers": {Payment: handle_payment}}),
-    Bug(retries, "the second time with the same step_key()", ONCE),
+    Bug(retries, "its retry was `call pay_for(None)`, with the same step_key()", ONCE),
     Bug(trusts_its_hold, "was down for 34,", {"check": paid_if_shipped, "cancel": False}),
     Bug(forgets_the_timeout, "'approved' never came", APPROVAL | {"check": paid_if_shipped}),
     Bug(

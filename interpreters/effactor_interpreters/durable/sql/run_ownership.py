@@ -176,7 +176,13 @@ _MARK_UNKNOWN_STATES: Final = f"""
     UPDATE effactor_runs SET state = 'stuck', reason = $1 WHERE {_HAS_UNKNOWN_STATE}
 """  # noqa: S608 - of constants
 # A text in SQLite, and NaN in Postgres, are greater than any number.
-_WAKE_WITHOUT_TIME: Final = "UPDATE effactor_runs SET wake = 0 WHERE owner IS NULL AND wake > $1"
+_WAKE_WITHOUT_TIME: Final = f"""
+    UPDATE effactor_runs SET wake = 0 WHERE id IN (
+        SELECT id FROM effactor_runs WHERE owner IS NULL AND {_HAS_BEGUN} AND wake > $1
+        UNION ALL
+        SELECT id FROM effactor_runs WHERE owner IS NULL AND {_IS_NEW} AND wake > $1
+    )
+"""  # noqa: S608 - of constants
 
 
 class LostRun(Exception):
