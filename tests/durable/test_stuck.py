@@ -585,7 +585,7 @@ def shipping() -> Do[str, Any]:
 
 @program
 def refunding(what: str) -> Do[str, Any]:
-    return (yield from step("book").ensure(step(what).timeout(SHORT)))
+    return (yield from step("book").ensure(step(what).timeout(SHORT).attempt()))
 
 
 @with_provider

@@ -319,11 +319,11 @@ async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
 
     def version(size: int) -> Any:
         @program
-        def job(role: str) -> Do[Any]:
+        def job(role: str) -> Do[None]:
             work = free_signal("never") if role == "holder" else provider.step(role)
             guarded = Limit("door", size).with_permit(work)
             bug = free_sleep(1).then(provider.step("flaky"))
-            return (yield from gather([guarded, bug]) if role == "stuck" else guarded)
+            yield from gather([guarded, bug] if role == "stuck" else [guarded])
 
         return job
 
