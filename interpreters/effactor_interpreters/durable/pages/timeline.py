@@ -28,6 +28,7 @@ from effactor_interpreters.durable.events import (
     JournalEntry,
     Reaction,
     TimeoutRank,
+    is_success,
 )
 from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
 
@@ -204,7 +205,7 @@ class TimelineBuilder:
 
     def _row_of_step(self, event: JournalEvent) -> TimelineRow | None:
         row = self._begun_row(event.key, event.what, event.at)
-        row.has_failed = event.detail != SUCCEEDED and not event.body.startswith('{"$ok"')
+        row.has_failed = event.detail != SUCCEEDED and not is_success(event.body)
         _set_value(row, event.body)
         if row.has_failed or event.key == self._different_position:
             return row
