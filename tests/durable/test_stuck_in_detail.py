@@ -373,7 +373,7 @@ async def test_a_timeout_counts_from_the_fix_of_a_forgotten_yield_from_too() -> 
     def block(*, is_fixed: bool) -> Do[str, Timeout]:
         yield from provider.step("charge")
         if not is_fixed:
-            provider.step("ship")
+            provider.step("ship")  # type: ignore[unused-awaitable]
         return (yield from provider.step("ship").timeout(30))
 
     with pytest.raises(RunStuck, match="does not run it"):
