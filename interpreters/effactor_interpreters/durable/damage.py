@@ -30,7 +30,7 @@ from typing import (
 
 from effactor._quoting import class_of
 from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import Reaction, RunWait
+from effactor_interpreters.durable.events import LATEST_TIME, Reaction, RunWait
 from effactor_interpreters.storage.transactions import as_text
 
 if TYPE_CHECKING:
@@ -40,9 +40,7 @@ R = TypeVar("R", bound=NamedTuple)
 
 LARGEST_COUNT: Final = 2**62
 """It leaves room, so that counting on does not overflow a column."""
-EARLIEST_TIME: Final = -60_000_000_000.0
-LATEST_TIME: Final = 253_402_300_799.0
-"""The seconds since 1970 between which a `datetime` can be made."""
+EARLIEST_TIME: Final = -60_000_000_000.0  # seconds since 1970, near the earliest `datetime`
 
 _MAX_WAITS: Final = 100  # more than a run ever stores
 _DAMAGED_TEXT: Final = "<damaged>"

@@ -31,7 +31,8 @@ CRON: Final = "cron"  # the argument of the sleep of a `free_cron`: its expressi
 CRON_CHANGED: Final = "cron changed"  # the `detail` of a timer that has ended such a sleep early
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
-_END_OF_9999: Final = 253_402_300_799  # seconds since 1970; a `datetime` cannot be later
+LATEST_TIME: Final = 253_402_300_799.0  # seconds since 1970; a `datetime` cannot be later
+LISTED_UNREAD: Final = 20  # names of signals in a status
 
 
 class JournalEvent(NamedTuple):
@@ -219,5 +220,5 @@ class RunWait(NamedTuple):
         """Return the text, with the time at which a timer is due."""
         if self.due is None:
             return self.text
-        due = datetime.fromtimestamp(min(self.due, _END_OF_9999), UTC)
+        due = datetime.fromtimestamp(min(self.due, LATEST_TIME), UTC)
         return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"

@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.durable.damage import readable
-from effactor_interpreters.durable.events import JournalEvent, RunWait, to_json
+from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, RunWait, to_json
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
@@ -42,7 +42,6 @@ UNREAD: Final = "unread"
 _FIRST_PAGE_EVENTS: Final = 20  # many runs read theirs at the same time
 _PAGE_EVENTS: Final = 500
 _PAGE_BYTES: Final = 1 << 20
-_LISTED_UNREAD: Final = 20
 
 _COLUMNS: Final = "run, n, at, kind, key, what, body, detail, reaction, is_settled, waits"
 # Only the same event can settle a row. Otherwise no row is returned, and the owner loses the run.
@@ -148,7 +147,7 @@ class Page(NamedTuple):
 
 def encode_waits(waits: Sequence[RunWait], unread_signals: Sequence[str]) -> str:
     """Return the JSON for the column `waits`."""
-    names = list(dict.fromkeys(unread_signals))[:_LISTED_UNREAD]
+    names = list(dict.fromkeys(unread_signals))[:LISTED_UNREAD]
     return to_json([*waits, *(RunWait("", UNREAD, name) for name in names)])
 
 

@@ -28,7 +28,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.damage import (
     LARGEST_COUNT,
-    LATEST_TIME,
     StoredDifference,
     damaged_fields,
     difference_in,
@@ -38,7 +37,7 @@ from effactor_interpreters.durable.damage import (
     readable,
 )
 from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.events import LATEST_TIME, to_json
 from effactor_interpreters.durable.held_exceptions import HeldException, RunRaised
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.storage.transactions import as_text, execute, lock

@@ -15,6 +15,7 @@ from effactor_interpreters.durable.engine import (
     with_exception,
     with_stuck_children,
 )
+from effactor_interpreters.durable.events import LISTED_UNREAD
 from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.journal import UNREAD
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.transactions import Row, Transaction
     from effactor_interpreters.storage.values import Values
 
-_LISTED_UNREAD: Final = 20
 _LISTED_CHILDREN: Final = 20
 _CHILD: Final = "child run "  # in the text of a wait
 
@@ -205,7 +205,7 @@ def _status_of(row: _StatusRow, signals_in_inbox: list[str], values: Values) -> 
         waits=tuple(entry.describe() for entry in entries if entry.kind != UNREAD),
         reason=reason if state != "running" else "",
         progress=decode_progress(progress, values),
-        unread_signals=tuple(names[:_LISTED_UNREAD]),
+        unread_signals=tuple(names[:LISTED_UNREAD]),
     )
     held = HeldException.loads(exception) if state == "stuck" else None
     return run_status if held is None else with_exception(run_status, held)

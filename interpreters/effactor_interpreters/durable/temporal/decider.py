@@ -23,7 +23,7 @@ from effactor.errors import RunStuck, Unencodable
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.engine import report_repetition, take_turns
-from effactor_interpreters.durable.events import JournalEvent, Reaction, is_success
+from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.performer import LOG, StepOutcome
 from effactor_interpreters.durable.run_steps import (
@@ -40,7 +40,6 @@ from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import (
     IN_JOURNAL,
-    LISTED_UNREAD,
     START,
     CancelNews,
     DecidedEvent,

@@ -30,7 +30,7 @@ from effactor_interpreters.durable.engine import (
     with_exception,
     with_stuck_children,
 )
-from effactor_interpreters.durable.events import JournalEvent
+from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent
 from effactor_interpreters.durable.held_exceptions import RunRaised, refusal_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
@@ -49,7 +49,6 @@ from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import payload_of, text_in
 from effactor_interpreters.durable.temporal.worker import TemporalWorker
 from effactor_interpreters.durable.temporal.workflow_state import (
-    LISTED_UNREAD,
     REPAIR,
     CancelNews,
     RepairNews,

@@ -20,6 +20,7 @@ from temporalio.common import RawValue, RetryPolicy, WorkflowIDReusePolicy
 
 from effactor._quoting import quoted
 from effactor_interpreters.durable.engine import report_unread
+from effactor_interpreters.durable.events import LISTED_UNREAD
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.durable.temporal import memo
@@ -32,7 +33,6 @@ from effactor_interpreters.durable.temporal.payloads import (
 )
 from effactor_interpreters.durable.temporal.workflow_state import (
     DECIDE,
-    LISTED_UNREAD,
     START,
     STEP,
     CancelNews,

@@ -47,7 +47,6 @@ REPAIR: Final = "effactor: repair"  # that of the signal of `resume` and `fail`
 START: Final = "start"  # the id of the news that starts a run
 IN_JOURNAL: Final = "journal"  # the source of an event that the journal has already
 
-LISTED_UNREAD: Final = 20  # names of signals in a status
 _CARRIED_KEYS: Final = 10_000  # as many as one workflow takes signals
 _KEY_DIGEST_BYTES: Final = 10
 _LONGEST_LINK: Final = 1000  # characters; any client can write one, and each step repeats it
