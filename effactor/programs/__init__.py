@@ -7,7 +7,7 @@ operations on actors in `effactor.actors`.
 
 from effactor.programs._again import Again
 from effactor.programs._buggify import buggify
-from effactor.programs._call import Call, free_call
+from effactor.programs._call import Call, free_call, free_thread
 from effactor.programs._catch import catch
 from effactor.programs._checkpoints import checkpoint
 from effactor.programs._conversions import from_io_result, from_maybe
@@ -90,6 +90,7 @@ __all__ = [
     "free_signal",
     "free_sleep",
     "free_start",
+    "free_thread",
     "free_uuid",
     "from_io_result",
     "from_maybe",

@@ -1,10 +1,17 @@
-"""`free_call`, the operation that calls any function."""
+"""`free_call` and `free_thread`: the operation that calls any function.
+
+Both make a `Call`. So handlers, traces, faults and journals treat them alike, and a deployment may
+replace one by the other.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
 from functools import partial
-from typing import Any, final, overload
+from inspect import isasyncgenfunction, iscoroutinefunction
+from typing import Any, Final, final, overload
 
 from typing_extensions import ParamSpec, override
 
@@ -16,23 +23,27 @@ from effactor.programs._program import Program
 
 P = ParamSpec("P")
 
+_NO_RESULT: Final = " (give the function and its arguments, not the result of calling it)"
+
 
 @final
 @structure.slotted
 class Call(Operation[R_co]):
     """Call a function.
 
-    `free_call` creates it.
+    `free_call` and `free_thread` create it.
 
     Attributes:
         function: The function.
         args: Its arguments.
         kwargs: Its keyword arguments.
+        in_thread: Whether the function runs in a thread.
     """
 
     function: Callable[..., Any]
     args: tuple[Any, ...]
     kwargs: dict[str, Any]
+    in_thread: bool = False
 
     @override
     def describe(self) -> str:
@@ -73,6 +84,9 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
     Traces show the function's name. The simulator calls the real function, unless you define a
     result with `sim.answer(function, ...)`.
 
+    The function runs on the event loop. Use `free_thread` for a `def` that blocks: one that takes
+    0.1 s here is logged, once.
+
     A function with `@safe`, `@future_safe` or another decorator of `returns` gives its container:
     a `Failure` is a result here, and not yet a failure of the program. To make it one, add
     `.bind(from_result)`, or `.bind(from_io_result)` for `@future_safe` and `@impure_safe`.
@@ -87,6 +101,67 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
         `.refine(OSError)` turns it into a failure.
     """
     if not callable(function):
-        hint = " (give the function and its arguments, not the result of calling it)"
-        raise TypeError(f"free_call: function must be callable, got {quoted(function)}{hint}")
+        raise TypeError(f"free_call: function must be callable, got {quoted(function)}{_NO_RESULT}")
     return Call(function, args, kwargs)
+
+
+def free_thread(function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Program[A]:
+    """Call a blocking function in a thread, so that the event loop stays free.
+
+    In all else it is `free_call`. Traces, journals and `sim.answer` know the step by its function,
+    so a deployment may replace one by the other while runs wait. The function has `step_key()` and
+    a copy of the context variables.
+
+    A timeout or an interrupt ends the wait at once. A call that has not begun then never begins.
+    One that has begun runs on, because a thread cannot be cancelled, and its end is logged. Python
+    waits for it before it exits, so also give your client a timeout of its own.
+
+    A system has up to 200 threads for these calls; further calls wait, which is logged once. For
+    another number, write `ActorSystem(dispatchers={"free_thread": 500})`.
+
+    Args:
+        function: A function that is no `async def`. Several calls may run at the same time.
+        args: Its arguments.
+        kwargs: Its keyword arguments.
+
+    Returns:
+        A program that returns the result of the function. An exception is a defect.
+
+    Raises:
+        TypeError: If the function is an `async def`.
+    """
+    if not callable(function):
+        raise TypeError(
+            f"free_thread: function must be callable, got {quoted(function)}{_NO_RESULT}"
+        )
+    if is_async(function):
+        name = structure.function_name(function)
+        raise TypeError(
+            f"free_thread: {name} is an async def, which a thread cannot run; use free_call for it"
+        )
+    return Call(function, args, kwargs, in_thread=True)
+
+
+def is_async(function: object) -> bool:
+    """Tell whether a function, or the `__call__` of an object, is an `async def`."""
+    candidates = (function, type(function).__call__)
+    return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in candidates)
+
+
+@final
+@dataclass(slots=True, eq=False)
+class ThreadCall:
+    """What a function of `free_thread` can learn about its call.
+
+    Attributes:
+        is_abandoned: Whether the wait for it has ended, by a timeout or an interrupt. If the
+            function then raises asyncio's `CancelledError`, its end is logged only as information.
+    """
+
+    is_abandoned: bool = False
+
+
+current_thread_call: Final[ContextVar[ThreadCall | None]] = ContextVar(
+    "effactor_thread_call", default=None
+)
+"""The call of `free_thread` that this thread runs."""

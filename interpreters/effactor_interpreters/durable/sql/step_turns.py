@@ -33,8 +33,10 @@ _LONGEST_PAUSE: Final = 0.1  # seconds
 
 
 def is_plain_call(operation: object) -> bool:
-    """Tell whether a step calls a function that is not an `async def`."""
-    return isinstance(operation, Call) and not iscoroutinefunction(operation.function)
+    """Tell whether a step calls a function on the loop that is not an `async def`."""
+    if not isinstance(operation, Call) or operation.in_thread:
+        return False
+    return not iscoroutinefunction(operation.function)
 
 
 @final

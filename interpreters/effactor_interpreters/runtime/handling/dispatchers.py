@@ -40,6 +40,11 @@ THREAD: Final = "thread"
 PROCESS: Final = "process"
 """Names of the dispatchers that every system has."""
 
+FREE_THREAD: Final = "free_thread"
+"""The name under which `ActorSystem(dispatchers=...)` takes the pool of `free_thread`."""
+
+_FREE_THREADS: Final = 200  # they mostly wait for a network, so the number of cores does not count
+
 handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
     "effactor_handled_in_thread", default=None
 )
@@ -59,13 +64,18 @@ def outside_threads() -> Context | None:
 
 
 class Dispatcher:
-    """A pool of threads for the handlers of some actors."""
+    """A pool of threads for the handlers of some actors, or for `free_thread`."""
 
     def __init__(self, name: str, pool: int | Executor | None) -> None:
         """Keep the pool, or how many threads one may have; None leaves that to Python."""
         self.name: str = name  # as `spawn(dispatcher=...)` calls it
         self._pool = pool
         self._own_executor: Executor | None = None
+
+    @property
+    def size(self) -> int | None:
+        """How many threads it may have; None if Python or the user's executor decides that."""
+        return self._pool if isinstance(self._pool, int) else None
 
     def executor(self) -> Executor:
         """Return the pool, started when it is first needed."""
@@ -148,6 +158,7 @@ class Dispatchers(Part):
                 nor an executor nor hosts.
         """
         self._thread_pools: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
+        self.for_free_thread: Dispatcher = Dispatcher(FREE_THREAD, _FREE_THREADS)
         self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
         self.placements: dict[str, Placement] = {}  # of the hosts that are in use
         self.numbers: Iterator[int] = itertools.count(1)  # of the hosts that start
@@ -165,6 +176,11 @@ class Dispatchers(Part):
                     f"ActorSystem: the keys of dispatchers must be names, got {quoted(name)}"
                 )
             if isinstance(pool, Hosts):
+                if name == FREE_THREAD:
+                    raise TypeError(
+                        f"ActorSystem: dispatchers[{quoted(name)}] must be a number of threads or "
+                        f"an executor, got {quoted(pool)}"
+                    )
                 self.hosts[name] = pool
                 continue
             self.hosts.pop(name, None)
@@ -172,7 +188,10 @@ class Dispatchers(Part):
                 raise TypeError(f"{must}, got {quoted(pool)} for {quoted(name)}")
             if isinstance(pool, int):
                 count("ActorSystem", f"dispatchers[{quoted(name)}]", pool)
-            self._thread_pools[name] = Dispatcher(name, pool)
+            if name == FREE_THREAD:
+                self.for_free_thread = Dispatcher(name, pool)
+            else:
+                self._thread_pools[name] = Dispatcher(name, pool)
 
     def run_here(self, hosts: list[str]) -> None:
         """Learn that this is a host: actors for *hosts* run on its loop, the others in threads."""
@@ -232,7 +251,7 @@ class Dispatchers(Part):
     @override
     def closed(self) -> None:
         """Let all threads and hosts end."""
-        for dispatcher in self._thread_pools.values():
+        for dispatcher in (*self._thread_pools.values(), self.for_free_thread):
             dispatcher.end()
         for placement in self.placements.values():
             placement.end()

@@ -171,6 +171,16 @@ class World(Protocol):
         """Call a function of the outside world for `free_call`."""
         ...
 
+    def call_through(
+        self,
+        in_thread: Callable[[Callable[[], object]], object],
+        function: Callable[..., object],
+        args: Sequence[object],
+        kwargs: Mapping[str, object],
+    ) -> object:
+        """Do the same for `free_thread`: *in_thread* gets the call, and returns an awaitable."""
+        ...
+
     def database(self, path: str) -> Database:
         """Open the store of this path."""
         ...

@@ -13,6 +13,7 @@ from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system import System
@@ -98,6 +99,9 @@ class PrivateSystem(System):
         super().forget(cell)
         if not self.cells:
             dispatchers_of(self).closed()
+            thread_calls = self.parts.find(ThreadCalls)
+            if thread_calls is not None:
+                thread_calls.closed()
         if cell is not self._root:
             return
         # What its handlers started outside of it ends with it.

@@ -20,7 +20,7 @@ from typing_extensions import override
 
 from effactor._typevars import A
 from effactor.faults._fault import OUTCOMES, called
-from effactor.programs._call import answer_keys
+from effactor.programs._call import answer_keys, is_async
 from effactor_interpreters.runtime.lifecycle.crashes import crash
 from effactor_interpreters.runtime.state.hosts import LinkPacket
 from effactor_interpreters.runtime.state.packets import copy_of
@@ -59,8 +59,17 @@ class OutsideCalls:
         self._record = record
         self._footprints = footprints
 
-    def call(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+    def call(
+        self,
+        function: Callable[..., Any],
+        args: Any,
+        kwargs: Any,
+        in_thread: Callable[[Callable[[], object]], object] | None = None,
+    ) -> Any:
         """Call a function for `free_call`, or what the scenario has put in its place.
+
+        Args:
+            in_thread: For `free_thread`, it gets the call of a `def`, and returns a coroutine.
 
         Returns:
             What it returned; a coroutine is to be awaited.
@@ -76,6 +85,8 @@ class OutsideCalls:
         if answered is not None and self.injector is not None:
             outcome = self.injector.call("external", called(function), OUTCOMES)
         run = partial(_answered, answer, args, kwargs)
+        if in_thread is not None and callable(answer) and not is_async(answer):
+            run = partial(in_thread, run)
         came = run() if outcome is None else self._faulty(called(function), outcome, run)
         # It may use the outside after each `await`, which is in another step.
         if self._footprints is not None and iscoroutine(came):

@@ -566,6 +566,16 @@ class SimulatedWorld:
         """Call a function for `free_call`, or what the scenario has put in its place."""
         return self.outside.call(function, args, kwargs)
 
+    def call_through(
+        self,
+        in_thread: Callable[[Callable[[], object]], object],
+        function: Callable[..., Any],
+        args: Any,
+        kwargs: Any,
+    ) -> Any:
+        """Do the same for `free_thread`. Its pool gives the call to the simulated threads."""
+        return self.outside.call(function, args, kwargs, in_thread)
+
     def database(self, path: str) -> SqliteDatabase:
         """Return the store of this path, which is in memory."""
         if path not in self.databases:

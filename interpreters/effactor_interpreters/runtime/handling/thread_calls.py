@@ -1,0 +1,159 @@
+"""`ThreadCalls`: runs the functions of `free_thread` in a pool of their own.
+
+A thread cannot be cancelled. So a timeout or an interrupt ends only the wait for it.
+
+Invariants:
+
+* A call whose wait ends before it has got a thread never begins.
+* The end of a call for which nothing waits any more is logged.
+* Python waits for all threads at its exit. So the end of a system names those that still run.
+
+Rejected:
+
+* The loop's default executor. It has 6 threads on two cores, and name lookups wait for them.
+* A thread for each call. Django and Stripe's client keep a connection for each thread.
+* Daemon threads. The exit of Python would stop a function at any line, without its `finally`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from contextvars import copy_context
+from functools import partial
+from inspect import isawaitable, iscoroutine
+from typing import TYPE_CHECKING, Final, final
+
+from typing_extensions import override
+
+from effactor._quoting import error_text, quoted
+from effactor.programs._call import ThreadCall, current_thread_call
+from effactor.programs._exits import Died, Succeeded
+from effactor.programs._step_keys import current_scope
+from effactor.programs._structure import is_program
+from effactor_interpreters.runtime.handling.dispatchers import FREE_THREAD, dispatchers_of
+from effactor_interpreters.runtime.state.parts import Part
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from concurrent.futures import Future
+
+    from effactor_interpreters.runtime.state.system import System
+
+_Outcome = Succeeded[object] | Died
+
+_NAMED_FUNCTIONS: Final = 5  # in one line of the log
+
+
+def thread_calls_of(system: System) -> ThreadCalls:
+    """Return the part of a system. It is attached on first use."""
+    return system.parts.find(ThreadCalls) or system.parts.attach(ThreadCalls(system))
+
+
+@final
+class ThreadCalls(Part):
+    """The calls of `free_thread` in one system."""
+
+    def __init__(self, system: System) -> None:
+        self._log = system.log
+        self._dispatcher = dispatchers_of(system).for_free_thread
+        # Other threads remove their calls, so copy it before a loop over it.
+        self._unfinished: dict[Future[_Outcome], str] = {}  # with the names of their functions
+        self._has_been_full = False
+
+    async def run(self, name: str, function: Callable[[], object]) -> object:
+        """Call a function in a thread, and wait for it. Logs and errors call it by this name."""
+        self._warn_if_full(name)
+        call = ThreadCall()
+        context = copy_context()
+        context.run(current_thread_call.set, call)
+        future = self._dispatcher.executor().submit(context.run, _outcome_of, name, function)
+        self._unfinished[future] = name
+        try:
+            outcome = await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            call.is_abandoned = True
+            if future.cancel():
+                del self._unfinished[future]
+            else:
+                future.add_done_callback(partial(self._log_late_end, _described(name)))
+            raise
+        del self._unfinished[future]
+        if isinstance(outcome, Died):
+            raise outcome.defect
+        return outcome.value
+
+    def _warn_if_full(self, name: str) -> None:
+        size = self._dispatcher.size
+        if self._has_been_full or size is None or len(self._unfinished) < size:
+            return
+        self._has_been_full = True
+        self._log.warning(
+            "free_thread: %s waits for a thread, because all %d are in use by %s; for more, write "
+            "ActorSystem(dispatchers={%r: %d})",
+            name,
+            size,
+            self._names_of_unfinished(),
+            FREE_THREAD,
+            2 * size,
+        )
+
+    def _log_late_end(self, what: str, future: Future[_Outcome]) -> None:
+        del self._unfinished[future]
+        outcome = future.result()
+        late = "after its program had stopped waiting for it"
+        if isinstance(outcome, Succeeded):
+            self._log.warning("free_thread: %s has returned %s; its result is lost", what, late)
+        elif isinstance(outcome.defect, asyncio.CancelledError):
+            self._log.info("free_thread: %s has stopped %s", what, late)
+        else:
+            error = error_text(outcome.defect)
+            self._log.error("free_thread: %s has raised %s %s", what, error, late)
+
+    def _names_of_unfinished(self) -> str:
+        counts = Counter(self._unfinished.copy().values())
+        return ", ".join(
+            name if count == 1 else f"{name} ({count} calls)"
+            for name, count in counts.most_common(_NAMED_FUNCTIONS)
+        )
+
+    @override
+    def closed(self) -> None:
+        """Name the functions that will delay the exit of the process."""
+        names = self._names_of_unfinished()
+        if names:
+            self._log.warning(
+                "free_thread: the system has shut down, but threads still run %s; a thread cannot "
+                "be cancelled, and Python waits for it before it exits, so give the client a "
+                "timeout of its own",
+                names,
+            )
+
+
+def _described(name: str) -> str:
+    scope = current_scope.get()
+    return name if scope is None else f"{name} (key {quoted(scope.key)})"
+
+
+def _outcome_of(name: str, function: Callable[[], object]) -> _Outcome:
+    """Return an exception as a value: asyncio's futures replace some, such as `TimeoutError`."""
+    try:
+        return Succeeded(_checked(name, function()))
+    except BaseException as error:
+        return Died(error)
+
+
+def _checked(name: str, result: object) -> object:
+    if is_program(result):
+        raise TypeError(
+            f"free_thread: {name} returned a Program, which free_thread does not run; leave out "
+            f'free_thread, as in "yield from {name}(...)"'
+        )
+    if isawaitable(result):
+        if iscoroutine(result):
+            result.close()  # it is never awaited, and Python would warn
+        raise TypeError(
+            f"free_thread: {name} returned an awaitable, which a thread cannot await; use "
+            "free_call for it"
+        )
+    return result
