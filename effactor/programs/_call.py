@@ -98,7 +98,7 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
 
     Returns:
         A program that returns the result of the function. An exception is a defect;
-        `.refine(OSError)` turns it into a failure.
+        `.refine(OSError)` turns it into a failure, and `.retry(3, on=OSError)` retries it.
     """
     if not callable(function):
         raise TypeError(f"free_call: function must be callable, got {quoted(function)}{_NO_RESULT}")

@@ -51,7 +51,8 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
                 '"await" by "yield from"'
             )
         raise TypeError(
-            f'@program: {name} is not a generator function: it needs at least one "yield from"'
+            f'@program: {name} is not a generator function: it needs at least one "yield from"; '
+            'in place of "return free_call(...)", write "return (yield from free_call(...))"'
         )
     body = _BlockFunction(generator_function)
 

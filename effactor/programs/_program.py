@@ -348,22 +348,42 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return Fork(self)
 
-    def retry(self, schedule: Schedule[E_co] | int) -> Program[A_co, E_co, F_co]:
-        """Run this program again after each failure, until it succeeds or *schedule* ends.
+    @overload
+    def retry(self, schedule: Schedule[E_co] | int) -> Program[A_co, E_co, F_co]: ...
+    @overload
+    def retry(
+        self, schedule: Schedule[X] | int, *, on: type[X] | tuple[type[X], ...]
+    ) -> Program[A_co, E_co, F_co]: ...
+    def retry(
+        self,
+        schedule: Schedule[Any] | int,
+        *,
+        on: type[BaseException] | tuple[type[BaseException], ...] | None = None,
+    ) -> Program[A_co, E_co, F_co]:
+        """Run this program again after an error, until it succeeds or *schedule* ends.
 
         Args:
             schedule: A schedule, or the maximum number of retries without a delay, as in
                 `recurs(number)`. Its times count from the start of the first run.
+            on: An exception class or a tuple of them, as in `except`. Then only these are retried,
+                whether they are defects or failures. Without it, each failure is retried, and no
+                defect. An interrupt is never retried.
 
         Returns:
-            A program that returns the first successful result, or fails with the last failure.
-            Defects and interrupts are not retried; `.refine(OSError)` turns a defect into a
-            failure.
+            A program that returns the first successful result, or ends with the last error. A
+            defect stays a defect. So if nothing catches it, a durable run is stuck, and
+            `Durable.resume` makes one more attempt.
 
         Raises:
-            ValueError: If it is a negative number.
+            TypeError: If *on* is empty, or has anything but exception classes.
+            ValueError: If *schedule* is a negative number.
         """
-        return Retry(self, checked_schedule("retry", schedule))
+        classes: tuple[type[BaseException], ...] = ()
+        if on is not None:
+            classes = structure.exception_classes(
+                "retry: on", on if isinstance(on, tuple) else (on,)
+            )
+        return Retry(self, checked_schedule("retry", schedule), classes)
 
     def repeat(self, schedule: Schedule[A_co] | int) -> Program[A_co, E_co, F_co]:
         """Run this program again after each result, until it fails or *schedule* ends.
@@ -616,10 +636,14 @@ class Fork(Program[A_co, E_co, F_co]):
 
 @structure.slotted
 class Retry(Program[A_co, E_co, F_co]):
-    """Run *source*, and run it again after a failure until *schedule* ends."""
+    """Run *source*, and run it again after an error until *schedule* ends.
+
+    That is an exception of the classes in *on*, or any failure if there are none.
+    """
 
     source: AnyProgram
     schedule: Schedule[Any]
+    on: tuple[type[BaseException], ...] = ()
 
 
 @structure.slotted

@@ -363,7 +363,7 @@ def omit_in_texts(default: object) -> None:
 
 
 def _is_omitted(name: str, value: object) -> bool:
-    if name in {"args", "kwargs", "in_thread"}:
+    if name in {"args", "kwargs", "in_thread", "on"}:
         return not value
     return name in {"options", "props"} and value in _DEFAULT_OPTIONS
 

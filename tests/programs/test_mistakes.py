@@ -193,7 +193,7 @@ def retry_notes(error: BaseException) -> list[str]:
 
 
 @in_every_interpreter
-def test_a_defect_that_retry_does_not_repeat_has_a_note_that_names_refine(
+def test_a_defect_that_retry_does_not_repeat_has_a_note_that_names_on(
     interpreter: Interpreter,
 ) -> None:
     with pytest.raises(ConnectionError) as raised:
@@ -201,7 +201,7 @@ def test_a_defect_that_retry_does_not_repeat_has_a_note_that_names_refine(
     (note,) = retry_notes(raised.value)
     assert note == (
         "retry repeats only failures, and this ConnectionError is a defect; to retry it, write "
-        ".refine(ConnectionError) before .retry(...)"
+        ".retry(..., on=ConnectionError)"
     )
 
 

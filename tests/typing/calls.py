@@ -23,12 +23,15 @@ from effactor import (
     free_signal,
     free_sleep,
     free_stop,
+    free_thread,
     free_uuid,
     from_result,
     program,
     pure,
 )
+from effactor.errors import Timeout
 from effactor.programs import checkpoint, from_io_result, from_maybe
+from effactor.schedules import Schedule, exponential, recurs
 
 
 def price(sku: str, quantity: int = 1, *, gift: bool = False) -> float:
@@ -57,6 +60,16 @@ free_call(price, 1)  # type: ignore[call-overload]  # pyright: ignore[reportCall
 free_call(price, "tea", colour=1)  # type: ignore[call-arg, arg-type]  # pyright: ignore[reportCallIssue]
 free_call(fetch, 1)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
 free_call(price("tea"))  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
+
+assert_type(free_thread(price, "tea", quantity=2, gift=True), Program[float])
+free_thread(price, 1)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+
+by_errno: Schedule[OSError] = recurs(3)
+limited = free_thread(price, "tea").timeout(1)
+assert_type(free_thread(price, "tea").retry(3, on=ConnectionError), Program[float])
+assert_type(limited.retry(exponential(1), on=(Timeout, KeyError)), Program[float, Timeout])
+assert_type(limited.retry(by_errno, on=(ConnectionError, PermissionError)), Program[float, Timeout])
+limited.retry(by_errno, on=KeyError)  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
 
 
 @safe(exceptions=(ValueError,))

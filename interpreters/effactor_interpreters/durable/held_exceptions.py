@@ -45,7 +45,7 @@ class HeldException(NamedTuple):
         position: That of the step whose exception it is; empty if it is that of the program's code.
         step: The text of that step.
         key: Its idempotency key.
-        retry_position: Where the `retry` has ended of whose failure `or_defect` has made it.
+        retry_position: Where the `retry` has ended from whose last attempt it comes.
         is_interruptible: Whether a cancellation takes its place. It does not in a finalizer.
         limits: The name of the limit of each permit that the run holds, or is in line for.
         children: The ids of the child runs for which it waits.

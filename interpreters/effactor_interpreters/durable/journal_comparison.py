@@ -31,11 +31,14 @@ from effactor_interpreters.storage.values import is_same_digest
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
+    from effactor_interpreters.durable.unstable_calls import UnstableCall
+
 _NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"
-_WAY_OUT: Final = (
-    "restore the code, and put the change behind free_patched; if the code is unchanged, it may "
-    "depend on the order of a set, which differs between processes, so use sorted(...)"
+_AFTER_A_CHANGE: Final = "restore the code, and put the change behind free_patched"
+_WITHOUT_A_CHANGE: Final = (
+    "if the code is unchanged, it may read a clock, random numbers or a database outside of a "
+    "step, or depend on the order of a set, which differs between processes, so use sorted(...)"
 )
 
 
@@ -46,9 +49,12 @@ class Difference(NamedTuple):
     stored: str
     found: str
 
-    def describe(self, place: str) -> str:
+    def describe(self, place: str, suspect: UnstableCall | None) -> str:
         """Say it in a sentence, with the way out."""
-        return f"{place} its journal has {self.stored}, but this code {self.found}; {_WAY_OUT}"
+        way_out = f"{_AFTER_A_CHANGE}; {_WITHOUT_A_CHANGE}"
+        if suspect is not None:
+            way_out = f"{suspect.describe()}; if the cause is a deployment, {_AFTER_A_CHANGE}"
+        return f"{place} its journal has {self.stored}, but this code {self.found}; {way_out}"
 
 
 class _BranchStart(NamedTuple):

@@ -28,7 +28,7 @@ import sys
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from typing_extensions import override
 
@@ -45,10 +45,11 @@ from effactor.errors import (
     Unencodable,
 )
 from effactor.programs._exits import Died, Interrupted, Succeeded
+from effactor.programs._program import Block
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
-from effactor.programs._structure import on_build
+from effactor.programs._structure import is_program, on_build
 from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.durable.events import (
     CRON_CHANGED,
@@ -67,6 +68,7 @@ from effactor_interpreters.durable.held_exceptions import (
     LiveException,
     RunRaised,
 )
+from effactor_interpreters.durable.io_of_bodies import current_io_log, io_log_of
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.logged_errors import traceback_of, without_secrets
 from effactor_interpreters.durable.metrics import function_of
@@ -78,6 +80,7 @@ from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
 from effactor_interpreters.durable.uncaught import Judge
+from effactor_interpreters.durable.unstable_calls import find_unstable_call
 from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
@@ -87,6 +90,7 @@ from effactor_interpreters.fibers.own_interpreters import Stepping, requesting_t
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from contextvars import Context
+    from types import FunctionType
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._exits import Exit
@@ -236,6 +240,8 @@ class Machine:
         self._past = PastEvents()
         self._judge = Judge(self._recorder, self._ask_copy, self._hold, question)
         self._discards = DiscardWatcher(checks_variables=True)
+        self._io_log = io_log_of(environment.system)
+        self._bodies: dict[FunctionType, None] = {}  # of the do-blocks so far, in order
         self._stepping: Stepping[Any, Any] | None = None
 
         self._requests = Requests(self, self._recorder, self._judge, self.values, self.trace)
@@ -435,6 +441,7 @@ class Machine:
         had_ended = self.outcome is not None
         no_key = current_scope.set(PROGRAM_BODY)
         watching = on_build.set(self._built)
+        logging_io = current_io_log.set(self._io_log)
         try:
             with self.values.naming_shared():
                 self._recorder.start(self.event)
@@ -446,6 +453,7 @@ class Machine:
         except _SIGNS_OF_DAMAGE as error:  # the program's own errors end in its fibers
             self.refuse(f"event {self.event.number} causes {error_text(error)}; {DAMAGED}")
         finally:
+            current_io_log.reset(logging_io)
             on_build.reset(watching)
             current_scope.reset(no_key)
 
@@ -467,7 +475,8 @@ class Machine:
                 raised = f"raises {error_text(error)}, and {difference.found}"
                 difference = difference._replace(found=raised)
             place = self._recorder.place_of(difference.position)
-            self._problem = RunStuck(self.run, difference.describe(place), *difference)
+            reason = difference.describe(place, find_unstable_call(self._bodies))
+            self._problem = RunStuck(self.run, reason, *difference)
         elif self._recorder.found.has_ended:
             self._finish()
 
@@ -492,6 +501,13 @@ class Machine:
                 self.again = self._programs.call_of("Again", outcome.value.program, seed, trace)
             except (TypeError, ValueError) as error:
                 self.refuse(str(error))
+            return
+        if isinstance(outcome, Succeeded) and is_program(outcome.value):
+            text = text_of_program(outcome.value)
+            self.refuse(
+                f"its code returns the program `{text}`, and does not run it; write "
+                '"return (yield from ...)"'
+            )
             return
         try:
             body = self.values.dumps_exit(outcome)
@@ -630,6 +646,8 @@ class Machine:
 
     def _built(self, node: object) -> None:
         """Learn of a new node of the program; its `__init__` calls this."""
+        if type(node) is Block:
+            self._bodies[cast("Any", node).function.function] = None  # the generator function
         # At a settled event, the comparison with the journal notices a missing step instead.
         if not self.event.is_settled:
             self._discards.built(node, sys._getframe(1))  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]

@@ -45,6 +45,7 @@ _FIELD_CLASSES: Final[dict[str, tuple[type[Any], ...]]] = {
     "correlation_id": (str, NoneType),
     "headers": (dict,),
     "id": (str, NoneType),
+    "in_thread": (bool,),
     "key": (str, int, NoneType),
     "kwargs": (dict,),
     "limit_name": (str,),

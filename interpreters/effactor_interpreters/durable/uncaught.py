@@ -44,8 +44,8 @@ class Uncaught(NamedTuple):
 
     Attributes:
         fiber: In which it is about to unwind.
-        retry_position: If `or_defect` has made it of the last failure of a `retry`, where that has
-            ended; otherwise empty.
+        retry_position: If it comes from the last attempt of a `retry`, by `on` or `or_defect`,
+            where that has ended; otherwise empty.
     """
 
     error: BaseException
@@ -131,7 +131,7 @@ class Judge:
             vars(error)[_OWNER_MARK] = self._number
 
     def made_defect(self, defect: BaseException, position: str) -> None:
-        """Learn of a defect of `or_defect`. It is held back although it was caught before."""
+        """Learn of a defect of `or_defect` or `retry`. It is held back although it was caught."""
         vars(defect)[_OWNER_MARK] = None
         self._retry_positions[id(defect)] = position
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.fibers.fiber import Fiber
 
-_TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH, kinds.RETRY})
+_TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH})
 
 
 class _Error(NamedTuple):
@@ -107,6 +107,8 @@ def _takes(frame_kind: int, payload: Any, error: _Error) -> bool:
         return True
     if frame_kind == kinds.REFINE:
         return is_one_of(error.exception, payload)
+    if frame_kind == kinds.RETRY:
+        return bool(payload.takes(error.exception, is_defect=error.kind == DEFECT))
     if frame_kind == kinds.CATCH:
         return error.kind == FAILURE and is_one_of(error.exception, payload.classes)
     return error.kind == FAILURE and frame_kind in _TAKE_ANY_FAILURE

@@ -27,7 +27,6 @@ from effactor.programs._program import (
     Delayed,
     Ensure,
     ExitOf,
-    Fail,
     FlatMap,
     Handle,
     Lash,
@@ -41,7 +40,14 @@ from effactor.programs._program import (
     Uninterruptible,
 )
 from effactor.programs._resources import Bracket, Scoped
-from effactor.programs._retries import RetryAttempt, expand_delayed, expand_repeat, expand_retry
+from effactor.programs._retries import (
+    DefectOfAttempt,
+    RetryAttempt,
+    end_with_error,
+    expand_delayed,
+    expand_repeat,
+    expand_retry,
+)
 from effactor_interpreters.fibers.effects import HandlerLevel, RewritingTable
 from effactor_interpreters.fibers.exception_notes import lost, note, set_context
 from effactor_interpreters.fibers.outcomes import (
@@ -89,7 +95,7 @@ SCOPE: Final = 13  # the scope to end
 ACQUIRE: Final = 14  # the `Bracket` node whose resource is being acquired
 ON_INTERRUPT: Final = 15  # the finalizer
 SPAN: Final = 16  # the span of OpenTelemetry to end
-RETRY: Final = 17  # the function that decides about the next attempt
+RETRY: Final = 17  # the `RetryAttempt` node
 OR_DEFECT: Final = 18  # the program whose failures are defects
 DURABLE_ATTEMPT: Final = 19  # the `DurableBranch` that has begun an attempt of a retry
 
@@ -160,11 +166,20 @@ def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any
 
 
 def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any, Frame]:
-    frames = (RETRY, node.function, frames)
+    frames = (RETRY, node, frames)
     if fiber.branch is not None:
         fiber.branch.begin_attempt(node.source, is_first=node.number == 1)
         frames = (DURABLE_ATTEMPT, fiber.branch, frames)
     return node.source, frames
+
+
+def _last_defect(fiber: Fiber, node: DefectOfAttempt, frames: Frame) -> tuple[Any, Frame]:
+    """End a `retry` with a defect. A durable run holds it back, although the retry has caught it."""
+    if _is_granted_an_attempt(fiber):
+        return _granted_attempt(node.attempt), frames
+    if fiber.branch is not None:
+        fiber.branch.judge.made_defect(node.defect, fiber.branch.next_position)
+    return FlatMap(Pure(node.defect), _raise), frames
 
 
 Entries: TypeAlias = "dict[type[Any], Callable[[Any, Any, Frame], tuple[Any, Frame]]]"
@@ -176,6 +191,7 @@ ENTRIES: Entries = {
     Repeat: lambda _fiber, node, frames: (expand_repeat(node), frames),
     Delayed: lambda _fiber, node, frames: (expand_delayed(node), frames),
     RetryAttempt: _attempt,
+    DefectOfAttempt: _last_defect,
     Catch: lambda _fiber, node, frames: (node.source, (CATCH, node, frames)),
     Attempt: lambda _fiber, node, frames: (node.source, (ATTEMPT, None, frames)),
     ExitOf: lambda _fiber, node, frames: (node.source, (EXIT, None, frames)),
@@ -361,9 +377,9 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 _note_caught(judge, error)
                 kind = FAILURE
             elif frame_kind == OR_DEFECT and kind == FAILURE:
-                if _is_granted_an_attempt(fiber, payload):
+                if type(payload) is Retry and _is_granted_an_attempt(fiber):
                     fiber.frames = (OR_DEFECT, payload, frames)
-                    return RetryAttempt(payload.source, Fail, _LATER_ATTEMPT)
+                    return _granted_attempt(payload)
                 kind = DEFECT
                 error = _as_defect(fiber, payload, error)
             elif kind == FAILURE:
@@ -373,7 +389,11 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     fiber.frames = frames
                     return recovery
             elif kind == DEFECT:
-                if frame_kind == RETRY:
+                if frame_kind == RETRY and payload.takes(error, is_defect=True):
+                    _note_caught(judge, error)
+                    fiber.frames = frames
+                    return FlatMap(Pure(DefectOfAttempt(error, payload)), payload.function)
+                if frame_kind == RETRY and not payload.on:
                     _note_not_retried(error)
                 elif frame_kind == EXIT:
                     _note_caught(judge, error)
@@ -415,11 +435,15 @@ def _note_caught(judge: ErrorJudge | None, error: object) -> None:
 _LATER_ATTEMPT: Final = 2  # any number but 1 continues the retry that has just ended
 
 
-def _is_granted_an_attempt(fiber: Fiber, source: AnyProgram) -> bool:
-    """Tell whether an operator has resumed a durable run that was stuck at this `or_defect`."""
-    if fiber.branch is None or type(source) is not Retry:
+def _is_granted_an_attempt(fiber: Fiber) -> bool:
+    """Tell whether an operator has resumed a durable run that was stuck at the end of a retry."""
+    if fiber.branch is None:
         return False
     return fiber.branch.judge.repeats_attempt(fiber.branch.next_position)
+
+
+def _granted_attempt(retry: Retry[Any, Any, Any] | RetryAttempt[Any, Any, Any]) -> AnyProgram:
+    return RetryAttempt(retry.source, end_with_error, _LATER_ATTEMPT, retry.on)
 
 
 def _as_defect(fiber: Fiber, source: AnyProgram, failure: object) -> BaseException:
@@ -450,7 +474,7 @@ def _note_not_retried(defect: BaseException) -> None:
         note(
             defect,
             f"retry repeats only failures, and this {name} is a defect; to retry it, write "
-            f".refine({name}) before .retry(...)",
+            f".retry(..., on={name})",
         )
 
 
@@ -488,8 +512,10 @@ def _recover(frame_kind: int, payload: Any, error: object) -> AnyProgram | None:
     if frame_kind == EXIT:
         return Pure(FailedWith(error))
     # The user's function is not called here, but by the fiber's loop, which catches what it raises.
-    if frame_kind in {LASH, RETRY}:
+    if frame_kind == LASH:
         return FlatMap(Pure(error), payload)
+    if frame_kind == RETRY and payload.takes(error, is_defect=False):
+        return FlatMap(Pure(error), payload.function)
     if frame_kind == CATCH and is_one_of(error, payload.classes):
         return FlatMap(Pure(error), payload.function)
     return None

@@ -47,6 +47,7 @@ from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOC
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
+from effactor_interpreters.fibers.body_io import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     abandon_transport,
@@ -54,6 +55,7 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
 )
 from effactor_interpreters.simulation.internals.current import Current
 from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 
 if TYPE_CHECKING:
@@ -515,6 +517,7 @@ class MemorySocket(socket.socket):
         self._check(self.connect_ex(address))
 
     def connect_ex(self, address: Any, /) -> int:
+        refuse_in_body(OPENS_CONNECTION)
         self._block_thread("connect", EVENT_WRITE)
         self._check()
         if self._peer_fd >= 0:
@@ -607,6 +610,7 @@ class MemorySocket(socket.socket):
     def send(self, data: Any, flags: int = 0, /) -> int:
         if flags & socket.MSG_OOB:
             raise escape("socket.send with MSG_OOB")
+        refuse_in_body(USES_CONNECTION)
         self._block_thread("send", EVENT_WRITE)
         # No view in a variable: a traceback would keep it, and lock the caller's buffer.
         peer = self._peer()

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._declared import NO_DEFAULT
 from effactor._quoting import class_of, quoted
+from effactor.programs._program import Program
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
 from effactor_interpreters.storage.values.forms import form_of
@@ -217,6 +218,11 @@ class ValueWriter:
 
 def why_no_value(cls: type[Any]) -> str:
     """Say that instances of a class cannot be stored, and what to do."""
+    if issubclass(cls, Program):
+        return (
+            'a program cannot be stored; to get its result, write "yield from" before it, also '
+            'in "return (yield from ...)"'
+        )
     name = cls.__name__
     registration = f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
     return (

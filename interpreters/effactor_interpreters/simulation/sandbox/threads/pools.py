@@ -19,7 +19,6 @@ from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.simulation.sandbox.threads import sqlite_locks
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
@@ -154,9 +153,6 @@ def install(patches: Patches) -> None:
             return real_submit(executor, function, *args, **kwargs)  # It raises.
         call = partial(function, *args, **kwargs)
         is_lookup = call.func in (getaddrinfo, getnameinfo)
-        if not is_lookup:
-            # Only now, so that a campaign without threads does not pay for these patches.
-            sqlite_locks.install(patches)
         return _submit(threads, executor, call, is_lookup=is_lookup)
 
     def shutdown(
@@ -174,7 +170,6 @@ def install(patches: Patches) -> None:
     def start(thread: threading.Thread) -> None:
         threads = current_threads.get()
         if threads is not None and type(thread).__module__.startswith("anyio._backends."):
-            sqlite_locks.install(patches)
             vars(thread)["queue"] = _WorkerQueue(threads, thread)
         else:
             real_start(thread)

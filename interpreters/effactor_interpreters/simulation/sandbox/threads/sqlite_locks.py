@@ -3,6 +3,8 @@
 SQLite waits in C: it tries again after ever longer sleeps, until the `timeout` of the connection.
 A suspended thread that holds the lock would never get its turn. So while a run has calls in
 threads, statements run without that timeout, and the attempts and sleeps are made here.
+
+In the body of a program, each statement is refused.
 """
 
 from __future__ import annotations
@@ -13,7 +15,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from effactor_interpreters.fibers.body_io import USES_CONNECTION
 from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
     PROBE_MILLISECONDS,
     DatabaseLocked,
@@ -54,6 +58,7 @@ def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object
     """Make what stands for a method of a cursor, or for `commit`."""
 
     def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
+        refuse_in_body(USES_CONNECTION)
         threads = current_threads.get()
         if threads is None or not threads.calls:
             return real(target, *args)
@@ -104,8 +109,6 @@ def _exit(connection: sqlite3.Connection, kind: object, *details: object) -> obj
 
 def install(patches: Patches) -> None:
     """Replace the methods that may wait for a lock, also for connections that exist already."""
-    if vars(sqlite3.Connection)["__exit__"] is _exit:
-        return  # An earlier call of this campaign has done it.
     for name in ("execute", "executemany", "executescript"):
         patches.put_in_c_class(sqlite3.Cursor, name, _replacement(name, vars(sqlite3.Cursor)[name]))
         patches.put_in_c_class(sqlite3.Connection, name, _through_cursor(name))

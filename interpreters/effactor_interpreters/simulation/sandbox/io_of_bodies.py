@@ -1,0 +1,37 @@
+"""Fail a simulation in which the body of a program does I/O. Processes are refused anywhere."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING
+
+from effactor_interpreters.fibers.body_io import OPENS_FILE, body_frame, module_of
+from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.simulation.internals.current import is_simulated
+from effactor_interpreters.simulation.sandbox.escapes import escape
+
+if TYPE_CHECKING:
+    from types import FrameType
+
+
+def refuse_in_body(action: str, caller: FrameType | None = None) -> None:
+    """Raise `EscapedEffect` if a simulated program's body does this, such as "opens a file"."""
+    if not is_simulated():
+        return
+    caller = caller or sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    if action == OPENS_FILE and not _is_opened_by_user(caller):
+        return
+    body = body_frame(caller)
+    if body is not None:
+        raise escape(
+            "I/O in the body of a program",
+            f"{body.f_code.co_name} {action}, which each replay would do again; move that into "
+            "a step: yield from free_thread(function, ...), or free_call for an async def",
+        )
+
+
+def _is_opened_by_user(caller: FrameType) -> bool:
+    """Libraries load their own files on first use, such as time zones. That has no effect."""
+    while module_of(caller).partition(".")[0] == "pathlib" and caller.f_back is not None:
+        caller = caller.f_back
+    return is_users(caller.f_code.co_filename)

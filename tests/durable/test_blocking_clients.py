@@ -1,0 +1,219 @@
+"""Blocking clients in durable runs, on each engine: `free_thread`, `retry(on=)`, and mistakes."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from datetime import UTC, datetime
+from functools import wraps
+from typing import TYPE_CHECKING, Any
+from uuid import uuid4
+
+import pytest
+from every_engine import on_engines, on_every_engine
+from lives import Engine, as_main, ticking
+from waiting import eventually, until
+
+from effactor import Do, Program, free_call, free_signal, free_thread, program
+from effactor.errors import RunStuck
+from effactor.programs import step_attempt, step_key
+from effactor.testing import crash_sweep
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from effactor.interpreters import Durable
+
+
+class Provider:
+    def __init__(self) -> None:
+        self.outages = 0
+        self.keys: list[str] = []
+        self.attempts: list[int] = []
+        self.in_thread: list[bool] = []
+        self.tidied = 0
+
+
+provider = Provider()
+
+
+def charge(cents: int) -> int:
+    provider.keys.append(step_key())
+    provider.attempts.append(step_attempt())
+    provider.in_thread.append(threading.current_thread().name.startswith("effactor-free_thread"))
+    if provider.outages:
+        provider.outages -= 1
+        raise ConnectionError("down")
+    return cents
+
+
+def tidy() -> None:
+    provider.tidied += 1
+
+
+def with_provider(test: Callable[[Engine], Coroutine[Any, Any, None]]) -> Any:
+    @wraps(test)
+    async def fresh(engine: Engine) -> None:
+        Provider.__init__(provider)
+        await test(engine)
+
+    return on_every_engine(fresh)
+
+
+async def stuck_after(durable: Durable, run: str, attempts: int) -> None:
+    async def state() -> str:
+        return (await durable.status(run)).state
+
+    await until(lambda: len(provider.keys) == attempts)
+    await eventually(state, "stuck")
+
+
+@with_provider
+async def test_a_retried_thread_keeps_its_key_and_waits_for_a_resume_after_the_last_attempt(
+    engine: Engine,
+) -> None:
+    provider.outages = 3
+    main = as_main(free_thread(charge, 5).retry(1, on=ConnectionError))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck, match="its step `charge` has raised ConnectionError: down"):
+            await durable.run(main(), id=engine.id)
+        await durable.resume(engine.id)
+        await stuck_after(durable, engine.id, 3)
+        await durable.resume(engine.id)
+        assert await ticking(durable.result(engine.id)) == 5
+    assert len(set(provider.keys)) == 1
+    assert provider.attempts == [1, 2, 3, 4]
+    assert all(provider.in_thread)
+
+
+@with_provider
+async def test_a_resume_repeats_a_whole_attempt_whose_finalizer_has_run(engine: Engine) -> None:
+    provider.outages = 3
+    main = as_main(free_thread(charge, 5).ensure(free_call(tidy)).retry(1, on=ConnectionError))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck, match="its retry has ended with ConnectionError: down"):
+            await durable.run(main(), id=engine.id)
+        await durable.resume(engine.id)
+        await stuck_after(durable, engine.id, 3)
+        await durable.resume(engine.id)
+        assert await ticking(durable.result(engine.id)) == 5
+    assert len(set(provider.keys)) == 1
+    assert provider.tidied == 4
+
+
+@with_provider
+async def test_the_last_defect_starts_no_outer_finalizer_until_the_run_is_failed(
+    engine: Engine,
+) -> None:
+    provider.outages = 2
+    main = as_main(free_thread(charge, 5).retry(1, on=ConnectionError).ensure(free_call(tidy)))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id=engine.id)
+        assert provider.tidied == 0
+        await durable.fail(engine.id)
+        with pytest.raises(ConnectionError):
+            await ticking(durable.result(engine.id))
+    assert provider.tidied == 1
+
+
+@with_provider
+async def test_a_deployment_may_replace_free_call_by_free_thread(engine: Engine) -> None:
+    def waiting(call: Callable[..., Program[int]]) -> Any:
+        return as_main(call(charge, 1).then(free_signal("go")).then(call(charge, 2)))
+
+    await engine.suspend(waiting(free_call))
+    provider.outages = 1
+    with pytest.raises(RunStuck, match="ConnectionError"):
+        await engine.finish(waiting(free_call), signals="go")
+    async with engine.process(waiting(free_thread)) as durable:
+        await durable.resume(engine.id)
+        assert await ticking(durable.result(engine.id)) == 2
+    assert provider.in_thread == [False, False, True]
+    assert provider.keys[1] == provider.keys[2]
+
+
+def test_a_sweep_loses_the_answer_of_a_step_that_is_retried_on_an_exception() -> None:
+    main = as_main(free_thread(charge, 5).retry(1, on=ConnectionError))
+    attempts: list[int] = []
+
+    def check() -> None:
+        attempts.extend(provider.attempts)
+
+    crash_sweep(main(), setup=lambda: Provider.__init__(provider), check=check)
+    assert 2 in attempts
+
+
+# ------------------------------------------------------------ mistakes in a body
+
+
+def note(_value: object) -> None: ...
+
+
+def new_reference() -> str:
+    return uuid4().hex
+
+
+@program
+def reads_the_clock() -> Do[None]:
+    yield from free_call(note, datetime.now(UTC))
+    yield from free_signal("go")
+
+
+@program
+def draws_an_id() -> Do[None]:
+    yield from free_call(note, new_reference())
+    yield from free_signal("go")
+
+
+@program
+def calls_a_block_that_draws_an_id() -> Do[None]:
+    yield from draws_an_id()
+
+
+@on_engines("simulated", "sqlite")
+async def test_a_run_that_reads_the_clock_is_stuck_with_that_cause(engine: Engine) -> None:
+    await engine.suspend(reads_the_clock)
+    await asyncio.sleep(0.001)  # virtual time does not pass by itself
+    cause = r'reads_the_clock calls datetime\.now\(\), .* write "yield from free_now\(\)"'
+    with pytest.raises(RunStuck, match=cause):
+        await engine.finish(reads_the_clock, signals="go")
+
+
+@on_engines("simulated")
+async def test_the_cause_is_found_in_inner_blocks_and_their_functions(engine: Engine) -> None:
+    await engine.suspend(calls_a_block_that_draws_an_id)
+    with pytest.raises(RunStuck, match=r"new_reference calls uuid4\(\), .*free_uuid"):
+        await engine.finish(calls_a_block_that_draws_an_id, signals="go")
+
+
+@program
+def returns_its_step() -> Do[object]:
+    yield from free_call(note, 1)
+    return free_call(note, 2)
+
+
+@program
+def returns_a_list_of_steps() -> Do[object]:
+    yield from free_call(note, 1)
+    return [free_call(note, 2)]
+
+
+@on_engines("simulated")
+async def test_a_run_that_returns_a_program_is_stuck_with_that_cause(engine: Engine) -> None:
+    with pytest.raises(RunStuck, match=r"returns the program `call note\(2\)`, and does not run"):
+        await engine.finish(returns_its_step)
+
+
+@on_engines("simulated")
+async def test_a_program_inside_of_a_result_is_named_as_one(engine: Engine) -> None:
+    with pytest.raises(RunStuck, match='a program cannot be stored; .* write "yield from"'):
+        await engine.finish(returns_a_list_of_steps)
+
+
+def test_a_block_that_only_returns_a_step_is_told_what_to_write() -> None:
+    def only_returns() -> Any:
+        return free_call(note, 1)
+
+    with pytest.raises(TypeError, match=r'write "return \(yield from free_call\(\.\.\.\)\)"'):
+        program(only_returns)

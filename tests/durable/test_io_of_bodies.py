@@ -1,0 +1,216 @@
+"""I/O in the body of a program: a durable run logs it, and a simulation fails."""
+
+from __future__ import annotations
+
+import importlib
+import logging
+import logging.handlers
+import os
+import socket
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing, suppress
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+from zoneinfo import ZoneInfo
+
+import pytest
+from every_engine import ENGINES
+from lives import Engine
+
+from effactor import Do, free_call, free_signal, free_sleep, free_thread, program, pure
+from effactor.errors import EscapedEffect
+from effactor.interpreters import Simulation, simulate
+from effactor.testing import crash_sweep
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+CLOSED_PORT: Final = 1
+
+actions: list[Callable[[], object]] = []
+
+
+def act() -> None:
+    for action in actions:
+        action()
+
+
+@program
+def in_body() -> Do[None]:
+    act()
+    yield from free_signal("go")
+
+
+@program
+def in_map() -> Do[None]:
+    yield from pure(1).map(lambda _: act())
+    yield from free_signal("go")
+
+
+@program
+def in_steps() -> Do[None]:
+    yield from free_call(act)
+    yield from free_thread(act)
+    yield from free_signal("go")
+
+
+@program
+def briefly() -> Do[None]:
+    with suppress(Exception):
+        act()
+    yield from free_sleep(1)
+
+
+def connect() -> None:
+    with suppress(ConnectionRefusedError):
+        socket.create_connection(("127.0.0.1", CLOSED_PORT)).close()
+
+
+def open_database() -> None:
+    sqlite3.connect(":memory:").close()
+
+
+def start_process() -> None:
+    subprocess.run([sys.executable, "-SIc", ""], check=True)
+
+
+def read_file() -> None:
+    Path(os.devnull).read_bytes()
+
+
+def log_to_a_socket() -> None:
+    with closing(logging.handlers.SocketHandler("127.0.0.1", CLOSED_PORT)) as handler:
+        handler.handle(logging.makeLogRecord({"msg": "charged"}))
+
+
+def load_time_zone() -> None:
+    ZoneInfo.no_cache("UTC")
+
+
+class ConnectsWhenDeleted:
+    def __del__(self) -> None:
+        connect()
+
+
+@pytest.fixture
+def import_module(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Callable[[], object]]:
+    (tmp_path / "connects.py").write_text("import sqlite3\nsqlite3.connect(':memory:').close()")
+    monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
+    yield lambda: importlib.import_module("connects")
+    del sys.modules["connects"]
+
+
+# ------------------------------------------------------------ in production
+
+
+async def logged(
+    engine: Engine, main: Any, caplog: pytest.LogCaptureFixture, *done: Callable[[], object]
+) -> list[str]:
+    """Perform two runs in one process, and return its errors."""
+    actions[:] = done
+    async with engine.process(main) as durable:
+        for run in (engine.id, f"{engine.id}-2"):
+            await durable.start(main(), id=run)
+            await durable.signal(run, "go")
+            await durable.result(run)
+    return [each.getMessage() for each in caplog.records if each.levelno == logging.ERROR]
+
+
+@pytest.fixture
+def engine(request: pytest.FixtureRequest) -> Engine:
+    return ENGINES[getattr(request, "param", "sqlite")](request)
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("engine", ["sqlite", "postgres", "temporal"], indirect=True)
+async def test_a_line_that_connects_is_logged_once(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    (error,) = await logged(engine, in_body, caplog, connect)
+    line = in_body.__wrapped__.__code__.co_firstlineno + 2  # type: ignore[attr-defined]  # pyright: ignore[reportFunctionMemberAccess]
+    assert error.startswith(
+        f"in_body opens a connection in the body of a durable program (line {line} of {__file__})"
+    )
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("main", "action", "words"),
+    [
+        (in_body, start_process, "in_body starts a process"),
+        (in_body, open_database, "in_body opens a connection"),
+        (in_map, connect, "<lambda> opens a connection"),
+    ],
+)
+async def test_other_io_is_logged(
+    engine: Engine, caplog: pytest.LogCaptureFixture, main: Any, action: Any, words: str
+) -> None:
+    (error,) = await logged(engine, main, caplog, action)
+    assert error.startswith(words)
+
+
+@pytest.mark.process
+async def test_a_request_on_an_open_http_connection_is_logged(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    client = HTTPConnection("provider")
+    client.sock, server = socket.socketpair()
+    with closing(client), server:
+        (error,) = await logged(engine, in_body, caplog, lambda: client.send(b"POST"))
+    assert error.startswith("in_body uses a connection")
+
+
+@pytest.mark.process
+async def test_steps_are_not_blamed(engine: Engine, caplog: pytest.LogCaptureFixture) -> None:
+    assert await logged(engine, in_steps, caplog, connect) == []
+
+
+@pytest.mark.process
+async def test_imports_logs_finalizers_and_files_are_not_blamed(
+    engine: Engine, caplog: pytest.LogCaptureFixture, import_module: Callable[[], object]
+) -> None:
+    harmless = (import_module, log_to_a_socket, ConnectsWhenDeleted, read_file)
+    assert await logged(engine, in_body, caplog, *harmless) == []
+
+
+# ------------------------------------------------------------ in tests
+
+
+@pytest.mark.parametrize("action", [connect, open_database, read_file])
+def test_io_of_a_body_fails_a_simulation_even_if_the_error_is_caught(action: Any) -> None:
+    actions[:] = [action]
+    error = simulate(briefly()).error
+    assert isinstance(error, EscapedEffect)
+    assert "I/O in the body of a program at test_io_of_bodies.py" in str(error)
+
+
+def test_a_simulation_notices_the_use_of_an_open_socket() -> None:
+    def scenario(sim: Simulation) -> None:
+        client, server = socket.socketpair()
+        with client, server:
+            actions[:] = [lambda: client.sendall(b"POST")]
+            sim.run(briefly())
+
+    assert "briefly uses a connection" in str(simulate(scenario).error)
+
+
+def test_a_sweep_notices_the_use_of_an_open_database() -> None:
+    with closing(sqlite3.connect(":memory:")) as connection:
+        actions[:] = [lambda: connection.execute("SELECT 1")]
+        with pytest.raises(Exception, match="briefly uses a connection"):
+            crash_sweep(briefly(), check=lambda: True)
+
+
+def test_a_simulation_blames_no_import_log_or_library(import_module: Callable[[], object]) -> None:
+    actions[:] = [import_module, log_to_a_socket, load_time_zone]
+    assert simulate(briefly()).error is None
+
+
+def test_a_simulation_blames_no_step() -> None:
+    actions[:] = [connect, open_database, read_file]
+    assert simulate(free_call(act).then(free_thread(act))).error is None
