@@ -6,7 +6,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.simulation.drivers import libpq, refused, shared_clients, sqlite
+from effactor_interpreters.simulation.drivers import libpq, refused, shared_clients, sqlite, uvicorn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,6 +21,7 @@ _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "redis": shared_clients.install_redis,
     "redis.asyncio": shared_clients.install_async_redis,
     "sqlalchemy": shared_clients.install_sqlalchemy,
+    "uvicorn.server": uvicorn.install,
     **dict.fromkeys(refused.REACHING_CALLS, refused.install),
 }
 

@@ -2,7 +2,8 @@
 
 An engine that is made at import, or by a shared fixture, outlives the runs. Its connections belong
 to the loop in which they were made: an earlier run's, or a real one. So each run gets a new, empty
-pool in place of the real one, and so does each call of an `async def` reset.
+pool in place of the real one, and so does each call of an `async def` reset. So does each replica,
+whose connections end when it is killed.
 
 Invariants:
 
@@ -31,6 +32,7 @@ from effactor_interpreters.simulation.servers.connections import current_connect
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
@@ -55,24 +57,30 @@ class _OwnValue:
 
 
 class OwnPools:
-    """The values of all such attributes within one run, or one call of `reset`."""
+    """The values of all such attributes within one run, or one call of `reset`.
 
-    def __init__(self, _connections: object = None) -> None:
+    Attributes:
+        of_replicas: Those of each process that can be killed.
+    """
+
+    def __init__(self, _connections: object = None, *, is_of_replica: bool = False) -> None:
+        self.is_of_replica: bool = is_of_replica
         self.values: dict[tuple[int, str], _OwnValue] = {}
+        self.of_replicas: dict[System, OwnPools] = {}
 
     def end(self) -> None:
         """Leave no connection of this run in an object that it has made, which may outlive it."""
+        for pools in self.of_replicas.values():
+            for own in pools.values.values():
+                if own.attribute.discard is not None:
+                    own.attribute.discard(own.value)
+            pools.end()
         for own in [each for each in self.values.values() if each.is_first]:
             own.attribute.store(own.owner, own.attribute.renew(own.owner, own.value))
         self.values.clear()
 
 
 _of_reset: Final[ContextVar[OwnPools | None]] = ContextVar("pools of reset", default=None)
-
-
-def _current() -> OwnPools | None:
-    connections = current_connections.get()
-    return _of_reset.get() if connections is None else connections.state(OwnPools)
 
 
 def is_in_reset() -> bool:
@@ -145,6 +153,8 @@ class PerRun:
         renew: Makes the value for a run, from the owner and a value that has been used.
         close: Closes the real connections in a value, after `reset`; None if it holds none.
         is_shared: Tells from the owner and its value whether runs have to use that very value.
+        is_indivisible: Tells from the owner whether all processes of a run have to use one value.
+        discard: Closes what the end of a run would leave open in the value of a replica.
     """
 
     cls: type[Foreign]
@@ -152,6 +162,8 @@ class PerRun:
     renew: Callable[[Foreign, Foreign], Foreign]
     close: Callable[[Foreign], Awaitable[object]] | None = None
     is_shared: Callable[[Foreign, Foreign], bool] | None = None
+    is_indivisible: Callable[[Foreign], bool] | None = None
+    discard: Callable[[Foreign], object] | None = None
     _slot: MemberDescriptorType | None = None
 
     def install(self, patches: Patches) -> None:
@@ -161,17 +173,30 @@ class PerRun:
             object.__setattr__(self, "_slot", slot)
         patches.put(self.cls, self.name, self)
 
+    def _pools_for(self, owner: Foreign) -> OwnPools | None:
+        connections = current_connections.get()
+        if connections is None:
+            return _of_reset.get()
+        pools = connections.state(OwnPools)
+        process = connections.participants.current_process()
+        if process is None or (self.is_indivisible is not None and self.is_indivisible(owner)):
+            return pools
+        if process not in pools.of_replicas:
+            pools.of_replicas[process] = OwnPools(is_of_replica=True)
+        return pools.of_replicas[process]
+
     def __get__(self, owner: Foreign, _cls: object = None) -> Foreign:
         """Return the value of the current run, or else the one outside."""
         if owner is None:
             return self
-        pools = _current()
+        pools = self._pools_for(owner)
         if pools is None:
             return self._stored(owner)
         key = id(owner), self.name
         if key not in pools.values:
             value = self._stored(owner)
-            is_shared = self.is_shared is not None and self.is_shared(owner, value)
+            tells_if_shared = None if pools.is_of_replica else self.is_shared
+            is_shared = tells_if_shared is not None and tells_if_shared(owner, value)
             if not is_shared:
                 value = self.renew(owner, value)
             pools.values[key] = _OwnValue(self, owner, value, is_shared=is_shared)
@@ -179,7 +204,7 @@ class PerRun:
 
     def __set__(self, owner: Foreign, value: Foreign) -> None:
         """Set the value of the current run, or else the one outside."""
-        pools = _current()
+        pools = self._pools_for(owner)
         if pools is None:
             self.store(owner, value)
             return

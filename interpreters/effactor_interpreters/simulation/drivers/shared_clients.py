@@ -44,8 +44,16 @@ def _nothing(_owner: Foreign, _used: Foreign) -> None:
 
 def install_sqlalchemy(patches: Patches, sqlalchemy: Foreign) -> None:
     """Give each run a new pool for each engine."""
-    PerRun(sqlalchemy.engine.Engine, "pool", _new_pool, _dispose, _holds_database).install(patches)
-    for pool in ("AsyncAdaptedQueuePool", "NullPool", "StaticPool"):
+    PerRun(
+        sqlalchemy.engine.Engine,
+        "pool",
+        _new_pool,
+        close=_dispose,
+        is_shared=_holds_database,
+        is_indivisible=_is_in_memory,
+        discard=_close_files,
+    ).install(patches)
+    for pool in ("AsyncAdaptedQueuePool", "NullPool", "QueuePool", "StaticPool"):
         silence_after_run(patches, f"sqlalchemy.pool.impl.{pool}")
     close_after_run(patches, sqlalchemy.pool.base._ConnectionRecord, _forget_user)
 
@@ -79,14 +87,25 @@ async def _dispose(pool: Foreign) -> None:
         pool.dispose()
 
 
+def _close_files(pool: Foreign) -> None:
+    if pool._dialect.name == "sqlite" and not pool._dialect.is_async:
+        pool.dispose()
+
+
+def _is_in_memory(engine: Foreign) -> bool:
+    url = getattr(engine, "url", None)  # a new engine gets its pool first
+    if url is None or url.get_backend_name() != "sqlite":
+        return False
+    return ":memory:" in (url.database or ":memory:") or url.query.get("mode") == "memory"
+
+
 def _holds_database(engine: Foreign, pool: Foreign) -> bool:
     """Tell whether a new pool might lose the data: SQLite in memory lives in its connection."""
     if engine.dialect.name != "sqlite":
         return False
     if not engine.dialect.is_async:
         return True  # its connections belong to no loop
-    database = engine.url.database or ":memory:"
-    is_in_memory = ":memory:" in database or engine.url.query.get("mode") == "memory"
+    is_in_memory = _is_in_memory(engine)
     if hasattr(pool, "checkedin"):
         return is_in_memory and bool(pool.checkedin() or pool.checkedout())
     return is_in_memory and "connection" in vars(pool)

@@ -10,6 +10,7 @@ Invariants:
 
 * A call waits only if SQLite would wait. Where waiting would be a deadlock, it fails at once.
 * A call that is tried again has changed nothing before, and has all its parameters again.
+* A killed replica has no call left, and holds no lock.
 * After a run no connection of it holds a lock. One that was made outside of the simulation stays
   open, and runs its calls in its own thread, while the simulation waits.
 """
@@ -26,6 +27,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
+from weakref import WeakKeyDictionary
 
 from effactor_interpreters.simulation.drivers.pools import Foreign, PerRun
 from effactor_interpreters.simulation.events.events import short
@@ -45,11 +47,13 @@ from effactor_interpreters.simulation.servers.requests import (
     RequestRole,
 )
 from effactor_interpreters.simulation.servers.sql_text import is_routine, short_error, short_sql
+from effactor_interpreters.simulation.world.commits import Commit, may_commit_in_sqlite
 
 if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.internals.patches import Patches
@@ -83,6 +87,7 @@ class _SqliteCall:
         future: Gets its result; None if nobody waits for that.
         name: The name of the method that it calls.
         sql: Its statement; empty if it has none.
+        process: The replica that has made the call; None for the test.
     """
 
     future: asyncio.Future[object] | None
@@ -90,6 +95,7 @@ class _SqliteCall:
     name: str
     sql: str
     request: DatabaseRequest
+    process: System | None = None
 
 
 def _call_of(sender: str, future: asyncio.Future[object] | None, function: Foreign) -> _SqliteCall:
@@ -131,12 +137,17 @@ class SqliteQueue:
         self._event: Arrival | None = None  # in which the first call runs
         self._timer: SimulatedTimer | None = None  # while the first call waits for a lock
         self._has_ended = False
+        self._user: System | None = None  # the replica of `_sender`
+        self._cursors = WeakKeyDictionary[sqlite3.Cursor, "System | None"]()  # with their users
+        connections.at_kill.append(self._kill)
         connections.has_lasting_data |= self._database is not None
 
     def put_nowait(self, item: Foreign) -> None:
         """Let a call happen after those before it. Older releases also put in an end mark."""
         if item.__class__ is tuple and not self._has_ended:
-            self._calls.append(_call_of(self._opened.participants.sender(), *item))
+            call = _call_of(self._opened.participants.sender(), *item)
+            call.process = self._opened.participants.current_process()
+            self._calls.append(call)
             if len(self._calls) == 1:
                 self._expect(self._calls[0].request)
 
@@ -147,7 +158,10 @@ class SqliteQueue:
         """Run the first call, unless it has to wait for a lock."""
         self._event = None
         call = self._calls[0]
+        commit = self._commit_of(call)
+        self._opened.record.pass_commit("before", commit)
         self._sender = call.request.sender
+        self._user = call.process
         self._opened.record.used()
         self._opened.check_sql("SQLite", call.sql, "a statement")
         try:
@@ -164,7 +178,19 @@ class SqliteQueue:
                 self._note("resumed", "waits no more")
             if call.future is not None and not call.future.done():
                 call.future.set_result(result)
+            if isinstance(result, sqlite3.Cursor):
+                self._cursors[result] = call.process
         self._finish()
+        self._opened.record.pass_commit("after", commit)
+
+    def _commit_of(self, call: _SqliteCall) -> Commit | None:
+        sql = "COMMIT" if call.name == "commit" else call.sql
+        if self._database is None or not sql or self._opened.record.on_commit is None:
+            return None
+        with suppress(sqlite3.ProgrammingError):  # it is closed
+            if may_commit_in_sqlite(self._database, sql, is_script=call.name == "executescript"):
+                return Commit("SQLite", call.request.text, call.process)
+        return None
 
     def _run(self, call: _SqliteCall, *, may_wait: bool) -> object:
         database = self._database
@@ -190,6 +216,9 @@ class SqliteQueue:
 
     def _finish(self) -> None:
         self._calls.popleft()
+        self._continue()
+
+    def _continue(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -251,6 +280,19 @@ class SqliteQueue:
             self._real_queue.put_nowait((_NoFuture(), call))
             return done.result(REPLY_TIMEOUT)
 
+    def _kill(self, process: System) -> None:
+        """Drop the calls of a replica, and free its locks. The connection may be shared."""
+        for cursor in [cursor for cursor, user in self._cursors.items() if user is process]:
+            with suppress(sqlite3.ProgrammingError):  # it is closed
+                self._in_its_thread(cursor.close)
+        if self._user is process and self._database and self._is_in_transaction():
+            self._in_its_thread(self._database.rollback)
+        self._calls = deque(call for call in self._calls if call.process is not process)
+        if self._event is not None:
+            self._opened.scheduler.arrivals.remove(self._event)
+            self._event = None
+        self._continue()
+
     def end(self) -> None:
         """Close a connection of the run; end the run's transaction in one from outside."""
         self._has_ended = True
@@ -289,4 +331,5 @@ def install(patches: Patches, aiosqlite: Foreign) -> None:
         return SqliteQueue(connections, connection, used)
 
     patches.put_inside(current_connections, aiosqlite.Connection, "__await__", connect)
-    PerRun(aiosqlite.Connection, "_tx", queue_for_run).install(patches)
+    queue = PerRun(aiosqlite.Connection, "_tx", queue_for_run, is_indivisible=lambda _: True)
+    queue.install(patches)

@@ -4,6 +4,9 @@ Each `ActorSystem` stands for one process. Its actors and programs belong to it,
 `Durable` starts, and the tasks, timers and callbacks that any of these make. The tasks of the test
 belong to no process, also where they enter a system or call its methods: they are its clients.
 
+This is the one way in which a process dies, also in a crash sweep. Its threads stop, and its
+connections close, so that servers roll back its transactions and free its locks.
+
 Both faults stop the process, so that none of its events happens. A pause ends, and a kill does not.
 Leases are not renewed in a simulation, where that would keep virtual time from skipping. Instead,
 a lease expires when its process has been stopped for as long as the lease lasts.
@@ -19,7 +22,7 @@ Invariants:
 
 Rejected:
 
-* A world for each process, as the crash sweep has: there, only one process lives at a time.
+* A world for each process: servers of the test, and other replicas, must outlive it.
 * Pausing by paths, as for actors: all replicas have the same paths.
 """
 
@@ -37,8 +40,12 @@ from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.sandbox.guard import current_campaign
+from effactor_interpreters.simulation.sandbox.threads import sqlite_locks
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor_interpreters.runtime.state.replicas import (
         ExpiringLease,
         KillableReplica,
@@ -136,7 +143,9 @@ class Replicas:
         wake_ups: WakeUps,
         loop: SimulatedLoop,
         crashes: Crashes,
+        release: Callable[[System], None],
     ) -> None:
+        """*release* stops the threads of a killed process, and closes its connections."""
         self.processes: dict[System, ReplicaProcess] = {}
         self.stopped: dict[System, _Stop] = {}
         self._clock = clock
@@ -147,6 +156,7 @@ class Replicas:
         self._wake_ups = wake_ups
         self._loop = loop
         self._crashes = crashes
+        self._release = release
         # The replicas in `sim.system`. No fault hits them, but they can take over the runs of
         # others.
         self._of_scenario: dict[KillableReplica, ReplicaState] = {}
@@ -157,7 +167,7 @@ class Replicas:
         """Learn that a client enters or leaves a `Durable`. That ends a pause of its process."""
         states = self._of_scenario
         if system is not self._participants.system:
-            process = self._process_of(system)
+            process = self.process_of(system)
             # The client would wait for ever for a process that is paused.
             self.resume(process)
             states = process.states
@@ -165,11 +175,14 @@ class Replicas:
         if state == "left":
             del states[replica]
 
-    def _process_of(self, system: System) -> ReplicaProcess:
+    def process_of(self, system: System) -> ReplicaProcess:
+        """Return the process of a system, which can be killed from now on."""
         if system not in self.processes:
             earlier = sum(other.name == system.name for other in self.processes)
             name = f"{system.name}#{earlier + 1}" if earlier else system.name
             self.processes[system] = ReplicaProcess(system, name, {})
+            self._participants.replicas[system] = False
+            sqlite_locks.install(current_campaign().patches)
         return self.processes[system]
 
     def named(self, name: str) -> ReplicaProcess | None:
@@ -241,7 +254,9 @@ class Replicas:
         system = process.system
         self._record.note("fault", "/faults", "/faults", f"the replica {process.name} was killed")
         process.is_killed = True
+        self._participants.replicas[system] = True
         stop = self._stop(process)
+        self._release(system)
         # The loop holds tasks weakly. If one were collected, its `finally` would run.
         stop.suspended += self._loop.unfinished()
         stop.suspended += system.runs

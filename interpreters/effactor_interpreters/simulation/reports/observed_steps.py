@@ -175,8 +175,6 @@ class _StepMaker:
             entry = entries.get(record.step) or ObservedEntry()
             self._time = record.time
             self._has_waited = True
-            if entry.world is not None:
-                self._names = entry.world.participants.clients.names
             if record.kind in _DRAWN and record.step not in noise:
                 self._add_record(record, entry)
             if record.step in late:
@@ -195,6 +193,8 @@ class _StepMaker:
         is_own = self._observed.is_swept and record.source == _SWEPT_RUN
         if record.kind == "io" and (is_own or is_noise(record)):
             return
+        if self._observed.is_swept and not is_own and record.kind in {"crash", "fault"}:
+            return  # the death of the process says it all
         step = self._list.add(record, entry.value)
         if step is None:
             return

@@ -93,14 +93,12 @@ class ObservedEntry:
     """What is known about an entry of a run's record.
 
     Attributes:
-        world: Where it has happened; a crash sweep has one for each process.
         value: Its subject at that time.
         line: Where the user's code has caused it.
         changes: What has changed in the actor that has handled it.
         uses: What has happened between it and the next entry.
     """
 
-    world: SimulatedWorld | None = None
     value: ValueSnapshot | None = None
     line: SourceLine | None = None
     changes: list[ValueChange] = field(default_factory=list[ValueChange])
@@ -223,7 +221,7 @@ class StepObserver(Accesses):
             # The body of a durable program only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
             _, line = self._built.get(id(built), (None, None))
-        self._latest = ObservedEntry(world, self._copy(subject), line)
+        self._latest = ObservedEntry(self._copy(subject), line)
         self.entries[len(world.record.entries) + 1] = self._latest
         if given["kind"] in _CAUSES_CHANGES:
             self._end_turn()

@@ -5,7 +5,8 @@ of it: an `Arrival`, of which a socket has at most one, and which queues the soc
 writer if they are ready. So writes are joined until it comes, and by default it comes in the next
 turn of the loop. A `recv` before that sees the bytes too, unless they are late: they are the second
 part of a packet, or the clock has moved since they were sent. A blocking call in a thread of a pool
-suspends that thread; on the loop's thread it is refused if it has to wait.
+suspends that thread. On the loop's thread it is refused if it has to wait, unless a real server
+can answer it at once.
 
 Invariants:
 
@@ -62,6 +63,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from effactor.faults._fault import Kind
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
     from effactor_interpreters.simulation.world.clock import VirtualClock
@@ -139,6 +141,10 @@ class Gateway(Protocol):
         """Say in words what arrives at the client, in place of bytes and ports."""
         ...
 
+    def serve_now(self) -> bool:
+        """Let its next request happen within this step; return False if it has none."""
+        ...
+
 
 class Network(SelectSelector):
     """The sockets of one run, and the selector of its loop.
@@ -178,7 +184,7 @@ class Network(SelectSelector):
         self.threads = threads
         self.max_delay = max_delay
         self.call_soon = call_soon
-        self._participants = participants
+        self.participants = participants
         self._scheduler = scheduler
         self._fault = fault
         self.sockets: WeakValueDictionary[int, MemorySocket] = WeakValueDictionary()
@@ -219,7 +225,7 @@ class Network(SelectSelector):
             self._busy_since = self.counters.steps
         if gateway is None:
             arrive = partial(
-                self._scheduler.expect, self._participants.sender(), SCENARIO, ways, prompt=True
+                self._scheduler.expect, self.participants.sender(), SCENARIO, ways, prompt=True
             )
         else:
             arrive = partial(
@@ -245,6 +251,22 @@ class Network(SelectSelector):
         """Decide what goes wrong with a connection to *address*; None if all goes well."""
         return self._fault(kind, address, outcomes) if address else None
 
+    def kill(self, process: System) -> None:
+        """End the connections of a replica, and free its ports.
+
+        A connection may be in a pool that outlives the process, such as one of an HTTP client. So
+        it keeps its number, and looks as if the other end had closed it, which each pool expects.
+        """
+        for fd, each in list(self.sockets.items()):
+            if each.process is not process:
+                continue
+            if fd in self.transports:
+                abandon_transport(self.transports.pop(fd))
+            try:
+                each.shutdown(socket.SHUT_RDWR)
+            except OSError:  # it is not connected
+                each.close()
+
     def end(self) -> None:
         """Close all that is left, so that no finalizer warns, or acts in a later run."""
         for transport in list(self.transports.values()):
@@ -263,7 +285,11 @@ network_opener: Final = Current[Callable[[], Network]]()
 
 
 class MemorySocket(socket.socket):
-    """What `socket.socket()` makes in a simulation."""
+    """What `socket.socket()` makes in a simulation.
+
+    Attributes:
+        process: The replica that has made it; None for the test, or once another has sent on it.
+    """
 
     family: Any = AF_INET  # in place of the properties, which ask the operating system
     type: Any = SOCK_STREAM
@@ -301,6 +327,7 @@ class MemorySocket(socket.socket):
         open_network = network_opener.get()
         assert open_network is not None
         self._network: Network = open_network()
+        self.process: System | None = self._network.participants.current_process()
         self._fd = next(self._network._fds)
         self._network.sockets[self._fd] = self
         if family != AF_UNIX:
@@ -382,7 +409,9 @@ class MemorySocket(socket.socket):
         self._call_soon(self._notify, self._watchers())
 
     def _call_soon(self, callback: Callable[..., None], *args: object) -> None:
-        self._network.call_soon(callback, *args).woken_by_socket = self._woken
+        handle = self._network.call_soon(callback, *args)
+        handle.woken_by_socket = self._woken
+        handle.system = self.process
 
     def _notify(self, handles: list[Any]) -> None:
         self._is_expecting = False  # not before: the tasks that one read wakes precede the next
@@ -417,6 +446,9 @@ class MemorySocket(socket.socket):
     def _block_thread(self, call: str, event: int) -> None:
         """In a blocking call of a thread, let others run until it is ready for *event*."""
         if not self._blocks_thread():
+            gateway = None if self._timeout == 0 else self._gateway
+            while gateway is not None and not self.ready() & event and gateway.serve_now():
+                pass
             return
 
         def is_ready() -> bool:
@@ -555,6 +587,7 @@ class MemorySocket(socket.socket):
     def _admit(self, client: MemorySocket, address: Any) -> None:
         accepted = MemorySocket(self.family, self.type, self.proto)
         accepted._options = {**self._options}
+        accepted.process = self.process
         accepted.take_call(client, address)
         self._backlog = [*(self._backlog or ()), accepted]
         self._tell(f"a connection from {self._network.label(client._name)} arrived at {{here}}")
@@ -612,6 +645,8 @@ class MemorySocket(socket.socket):
             raise escape("socket.send with MSG_OOB")
         refuse_in_body(USES_CONNECTION)
         self._block_thread("send", EVENT_WRITE)
+        if self.process is not None and self.process is not self._network.participants.current_process():
+            self.process = None
         # No view in a variable: a traceback would keep it, and lock the caller's buffer.
         peer = self._peer()
         size = memoryview(data).nbytes

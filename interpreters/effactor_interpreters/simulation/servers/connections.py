@@ -10,7 +10,9 @@ from effactor_interpreters.simulation.servers.sql_text import use_of_chance, use
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.servers import ServerUrl
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
     from effactor_interpreters.simulation.world.scheduling import EventScheduler
@@ -42,8 +44,11 @@ class OpenConnections:
         participants: Who sends a request.
         record: Gets what becomes of it.
         scheduler: Makes its events and timers.
+        step_within_step: Lets one of some events happen while the loop's thread waits.
+        requests: How many the clients have sent.
         has_lasting_data: Whether the run has used a database that outlives it.
         before_step: What to call before each step.
+        at_kill: What to call with a replica that is killed, to close its connections.
         before_end: What to call before the tasks that are left are ended.
         after_end: What to call after that, to close the real connections.
         before_script: What to call with the source of a script of Redis, before it is called.
@@ -58,13 +63,17 @@ class OpenConnections:
         participants: Participants,
         record: RunRecord,
         scheduler: EventScheduler,
+        step_within_step: Callable[[list[SimulatedEvent]], None],
         *,
         has_reset: bool,
     ) -> None:
         self.participants = participants
         self.record = record
         self.scheduler = scheduler
+        self.step_within_step = step_within_step
+        self.requests: int = 0
         self.has_lasting_data: bool = False
+        self.at_kill: list[Callable[[System], None]] = []
         self.before_step: list[Callable[[], None]] = []
         self.before_end: list[Callable[[], None]] = []
         self.after_end: list[Callable[[], None]] = []
@@ -130,6 +139,7 @@ class OpenConnections:
     def end(self) -> None:
         """Close all, after the tasks of the run have ended."""
         self.before_step.clear()
+        self.at_kill.clear()
         self.before_end.clear()
         for state in reversed(self._states.values()):
             state.end()

@@ -12,7 +12,8 @@ Invariants:
   first; a run in which the server has chosen that says so.
 * A link sends its next request only after the reply to the one before, as the server would read it.
 * A connection that a client closes is closed by the server too before the step ends, so that its
-  locks are free. The same holds for all connections at the end of a run.
+  locks are free. The same holds for all connections at the end of a run, and for those of a replica
+  that is killed. A request of such a replica that has not happened yet never does.
 * A server that does not answer ends the search with an error. That is no finding about the test.
 
 Rejected:
@@ -44,11 +45,14 @@ from effactor_interpreters.simulation.servers.requests import (
     RequestOutcome,
     RequestRole,
 )
+from effactor_interpreters.simulation.world.commits import Commit
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.servers import ServerUrl
+    from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 REPLY_TIMEOUT: Final = 30.0
@@ -87,11 +91,13 @@ class OutgoingRequest:
     Attributes:
         text: Its short form.
         send: Gives it to the server. It is called outside of the simulation.
+        may_commit: Whether it may make changes permanent.
     """
 
     text: str
     send: Callable[[], object]
     role: RequestRole = RequestRole.STATEMENT
+    may_commit: bool = False
 
 
 class _ServerEnd(MemorySocket):
@@ -138,12 +144,15 @@ class ServerLink(ABC):
         self.path: str = server.path
         self._server = server
         self._for_server = bytearray()
-        self._is_offered = False
+        self._maker = client.process
+        self._user = client.process  # the replica of `sender`
+        self._event: Arrival | None = None  # of the next request
         self._has_client_left = False
         self._is_closing = False
         self._is_closed = False
         self.end: _ServerEnd = _ServerEnd(client.family)
         self.end.link = self
+        self.end.process = None
         self.end.take_call(client, address)
 
     # ------------------------------------------------------------ the protocol
@@ -187,7 +196,8 @@ class ServerLink(ABC):
         participants = connections.participants
         is_callback = participants.current_task() is None and participants.thread_caller is None
         if data and not is_callback:
-            self.sender = connections.participants.sender()
+            self.sender = participants.sender()
+            self._user = participants.current_process()
         self.from_client += data
         self._has_client_left |= has_ended
         self.offer()
@@ -198,7 +208,7 @@ class ServerLink(ABC):
 
     def offer(self) -> None:
         """Let the next request be an event, if there is one and the server would read it."""
-        if self._is_offered or self._is_closing or self._is_closed:
+        if self._event is not None or self._is_closing or self._is_closed:
             return
         outgoing = None if self.is_busy else self.take_request()
         if outgoing is None and self._has_client_left:
@@ -207,17 +217,44 @@ class ServerLink(ABC):
             role = RequestRole.of(is_routine=not (self.is_in_transaction or self.is_busy))
             outgoing = OutgoingRequest("(close the connection)", self.close, role)
         if outgoing is not None:
-            self._is_offered = True
             request = DatabaseRequest.of(self.sender, outgoing.text, outgoing.role)
-            request.expect(
+            self._event = request.expect(
                 self._server.connections, self.path, partial(self._happen, request, outgoing)
             )
 
     def _happen(self, request: DatabaseRequest, outgoing: OutgoingRequest) -> None:
-        self._is_offered = False
+        record = self._server.connections.record
+        commit = None
+        if outgoing.may_commit:
+            commit = Commit(self._server.url.kind, outgoing.text, self._user)
+        record.pass_commit("before", commit)
+        self._event = None
         self.request = request
         if not self._is_closed:
             self._server.step(self, outgoing.send)
+        record.pass_commit("after", commit)
+
+    def serve_now(self) -> bool:
+        """Let its next request happen within this step; return False if it has none."""
+        if self._event is None:
+            return False
+        self._server.connections.step_within_step([self._event])
+        return True
+
+    def ends_with(self, process: System) -> bool:
+        """Tell whether it is a replica's own, or one of the test that the replica has in use."""
+        is_in_use = self.is_in_transaction or self.is_busy or self._event is not None
+        return self._user is process and (self._maker is process or is_in_use)
+
+    def forget_requests(self) -> None:
+        """Drop what the client has written, and the server has not got."""
+        self.from_client.clear()
+        if self._event in self._server.connections.scheduler.arrivals:
+            self._server.connections.scheduler.arrivals.remove(self._event)
+        self._event = None
+
+    def interrupt(self) -> None:  # noqa: B027 - optional
+        """End the request that waits, if closing the connection would not."""
 
     def describe_arrival(self) -> str:
         """Say in words what arrives at the client, in place of bytes and ports."""
@@ -336,6 +373,7 @@ class RealServer(ABC, Generic[L_co]):
         self.path: str = f"/{url.kind.lower()}"
         self.links: list[L_co] = []
         connections.after_end.append(self.end)
+        connections.at_kill.append(self._kill)
         with moved_to(None):
             self.selector: selectors.BaseSelector = selectors.DefaultSelector()
 
@@ -435,8 +473,13 @@ class RealServer(ABC, Generic[L_co]):
     def resumed_among_several(self) -> None:
         """Learn that several requests have waited, and that some of them have ended."""
 
-    def interrupt(self) -> None:
-        """End the requests that still wait, before their links are closed."""
+    def _kill(self, process: System) -> None:
+        """Close the links of a replica, so that the server rolls back and frees their locks."""
+        links = [link for link in self.links if link.ends_with(process)]
+        for link in links:
+            link.forget_requests()
+        if links:
+            self.step(None, partial(_close_all, links))
 
     def end(self) -> None:
         """Close all links, and wait until the server has: the next run must find no lock."""
@@ -452,11 +495,18 @@ class RealServer(ABC, Generic[L_co]):
                     link.drop()
 
     def _close_links(self) -> None:
-        self.interrupt()
-        for link in self.links:
-            link.close()  # all before the first wait: one may need the lock of another
+        _close_all(self.links)
         deadline = monotonic() + REPLY_TIMEOUT
         while busy := self.busy_links():
             self._pump(_LONGEST_PAUSE)
             if monotonic() > deadline:
                 raise TimeoutError(self._silence(busy))
+
+
+def _close_all(links: Sequence[ServerLink]) -> None:
+    """Close all before the first wait: one may need the lock of another."""
+    for link in links:
+        if link.is_waiting and link.is_busy:
+            link.interrupt()
+    for link in links:
+        link.close()

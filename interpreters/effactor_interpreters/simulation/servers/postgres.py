@@ -46,6 +46,7 @@ from effactor_interpreters.simulation.servers.links import (
 )
 from effactor_interpreters.simulation.servers.requests import RequestRole
 from effactor_interpreters.simulation.servers.sql_text import is_routine, short_error, short_sql
+from effactor_interpreters.simulation.world.commits import may_commit
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Sequence
@@ -162,6 +163,7 @@ class PostgresLink(ServerLink):
         self._prepared: dict[bytes, wire.PreparedSql] = {}
         self._described = wire.PreparedSql("")  # the statement that was prepared last
         self._sql = ""  # of the latest request
+        self._may_commit = False  # whether that request does
         self._has_started = False
         self._is_idle = True  # whether it is outside of a transaction
         self._is_copying = False  # whether the server waits for the data of COPY
@@ -233,10 +235,11 @@ class PostgresLink(ServerLink):
         del self.from_client[: len(data)]
         kinds = [message.kind for message in messages]
         send = partial(self._send, data, kinds)
+        self._may_commit = False
         executed = [each for each in map(self._read, messages) if each is not None]
         role = RequestRole.of(is_routine=is_routine(self._sql))
         if executed:
-            return OutgoingRequest(_joined(executed), send, role)
+            return OutgoingRequest(_joined(executed), send, role, self._may_commit)
         if any(kind in wire.COPY_ENDS for kind in kinds):
             return OutgoingRequest("(the data of COPY)", send)
         if wire.PARSE in kinds and role is RequestRole.STATEMENT:
@@ -265,6 +268,8 @@ class PostgresLink(ServerLink):
         else:
             return None
         self._postgres.check_statement(self._sql)
+        if not is_routine(self._sql):
+            self._may_commit |= may_commit(self._sql, in_transaction=self.is_in_transaction)
         return short_sql(self._sql, parameters)
 
     def _log_in(self, message: bytes) -> None:
@@ -285,6 +290,7 @@ class PostgresLink(ServerLink):
                 link.interrupt()
         self.drop()  # as the server does, without a reply
 
+    @override
     def interrupt(self) -> None:
         """Cancel the statement that waits."""
         self.is_interrupted = True
@@ -430,12 +436,6 @@ class PostgresServer(RealServer[PostgresLink]):
     def resumed_among_several(self) -> None:
         # Its queue is not fair: after an UPDATE, all who wait race for the new version of the row.
         self.connections.note_server_choice("other orders of statements that one commit wakes")
-
-    @override
-    def interrupt(self) -> None:
-        for link in self.busy_links():
-            if link.is_waiting:
-                link.interrupt()
 
     @override
     def remarks(self) -> list[str]:

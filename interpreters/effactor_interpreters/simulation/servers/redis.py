@@ -174,7 +174,8 @@ class RedisLink(ServerLink):
         if len(shown) > _SHOWN:
             shown[_SHOWN - 1 : -1] = ["..."]
         role = RequestRole.of(is_routine=all(command.name in _ROUTINE for command in commands))
-        return OutgoingRequest("; ".join(shown), partial(self._send, commands), role)
+        send = partial(self._send, commands)
+        return OutgoingRequest("; ".join(shown), send, role, role is RequestRole.STATEMENT)
 
     def _send(self, commands: Sequence[RedisCommand]) -> None:
         self.may_block = False

@@ -69,6 +69,7 @@ class DatabaseRequest:
         # By default, statements wait for all other requests. So a task that has to connect first
         # does not fall behind, and the default order already interleaves the transactions.
         is_prompt = self.role is not RequestRole.STATEMENT
+        connections.requests += 1
         return connections.scheduler.expect(self.sender, path, {self: action}, prompt=is_prompt)
 
     @override

@@ -237,7 +237,7 @@ class SimulatedWorld:
         )
         has_reset = conditions.servers.reset is not None
         self.connections: OpenConnections = OpenConnections(
-            self.participants, self.record, self.scheduler, has_reset=has_reset
+            self.participants, self.record, self.scheduler, self._step_within_step, has_reset=has_reset
         )
         self.outside: OutsideCalls = OutsideCalls(self.participants, self.record, self.footprints)
 
@@ -254,6 +254,7 @@ class SimulatedWorld:
             self.wake_ups,
             self._loop,
             self.crashes,
+            self._release,
         )
         self.rounds: RoundCounter = RoundCounter(
             self.counters, self.timers, self.participants.paused
@@ -403,6 +404,13 @@ class SimulatedWorld:
 
     def _step_within_step(self, options: list[SimulatedEvent]) -> None:
         self.stepper.step_within_step(options)
+
+    def _release(self, process: System) -> None:
+        self.threads.kill(process)
+        for close in self.connections.at_kill:
+            close(process)
+        if self._loop.network is not None:
+            self._loop.network.kill(process)
 
     def _thread_timed_out(self) -> None:
         self.unheard.is_timeout_early = self.options.delayed > 0

@@ -71,6 +71,8 @@ class Participants:
         acting_system: The system of the event or callback that runs now.
         thread_caller: The path for which the running call of a thread pool acts; None while the
             loop's thread runs.
+        thread_system: In whose process that call runs.
+        replicas: The systems whose processes can be killed; for each, whether it was.
     """
 
     def __init__(self) -> None:
@@ -82,6 +84,8 @@ class Participants:
         self.affected: str = SCENARIO
         self.acting_system: System | None = None
         self.thread_caller: str | None = None
+        self.thread_system: System | None = None
+        self.replicas: dict[System, bool] = {}
 
     def attach(self, loop: AbstractEventLoop, path_of: Callable[[object], str]) -> None:
         """Learn of the event loop, which is made later; *path_of* names one of its tasks."""
@@ -140,6 +144,8 @@ class Participants:
         """Return the system in whose process the calling code runs; None for a client's."""
         if not self.has_systems:
             return None
+        if self.thread_caller is not None:
+            return self.thread_system
         task = self.current_task()
         if isinstance(task, Cell):
             return task.system
@@ -147,6 +153,15 @@ class Participants:
             if system.running is not None:
                 return system
         return self.acting_system if task is None else getattr(task, "effactor_system", None)
+
+    def current_process(self) -> System | None:
+        """The same, if that process can be killed. It then has its own connections and threads."""
+        system = self.current_system() if self.replicas else None
+        return system if system in self.replicas else None
+
+    def is_killed(self, system: System | None) -> bool:
+        """Tell whether the process of a system was killed."""
+        return system is not None and self.replicas.get(system, False)
 
     def cell_at(self, path: str) -> Cell | None:
         """Find the living actor of a path, in any of the systems."""

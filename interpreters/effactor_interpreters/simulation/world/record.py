@@ -11,10 +11,13 @@ from effactor_interpreters.simulation.footprints.footprint import OUTSIDE
 from effactor_interpreters.simulation.internals.current import Current
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.errors import Deadlock
     from effactor_interpreters.simulation.footprints.footprint import Object
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.commits import Commit, Side
 
 
 # Nearly each step makes one, and a named tuple or a frozen dataclass takes longer to make.
@@ -49,6 +52,7 @@ class RunRecord:
         broken: A deadlock that has made a handler fail. It fails the run too.
         has_ended: Whether the run is over. Coroutines that are closed then still run `finally`, but
             nothing is sent, set or recorded any more.
+        on_commit: Is called in the loop's thread before and after each commit; None if not needed.
     """
 
     def __init__(self, clock: VirtualClock, footprints: Footprints | None) -> None:
@@ -60,6 +64,7 @@ class RunRecord:
         self.escaped: BaseException | None = None
         self.broken: Deadlock | None = None
         self.has_ended: bool = False
+        self.on_commit: Callable[[Side, Commit], None] | None = None
         self._clock = clock
         self._footprints = footprints
 
@@ -72,6 +77,11 @@ class RunRecord:
         """Record an effect that is no event."""
         if not self.has_ended:
             self.entries.append(RecordEntry(kind, source, target, subject, self._clock.nanoseconds))
+
+    def pass_commit(self, side: Side, commit: Commit | None) -> None:
+        """Let the process die before or after a request, if that may commit."""
+        if commit is not None and self.on_commit is not None:
+            self.on_commit(side, commit)
 
     def used(self, shared: Object = OUTSIDE) -> None:
         """Record that this step has used something; by default the network or a store."""

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Future
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.threads.handover import Job, LockstepThread
@@ -96,6 +97,7 @@ class ThreadCall:
         name: Its name in sentences, such as `the thread of deposit#1`.
         caller: Path of the task or actor that has submitted it.
         owner: Path of the actor or run whose memory it uses, or that of the scenario.
+        process: The replica in which it runs; None for the test.
         future: That of the executor; None for anyio.
         thread: None until it has begun.
         wait: What it waits for, while it is suspended.
@@ -109,6 +111,7 @@ class ThreadCall:
     name: str
     caller: str
     owner: str
+    process: System | None
     pool: SimulatedPool
     job: Job
     future: Future[object] | None

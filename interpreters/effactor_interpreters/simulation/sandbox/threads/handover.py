@@ -22,7 +22,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 from types import CodeType
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from effactor.errors import EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
@@ -53,15 +53,26 @@ class RunEnded(BaseException):
     """Unwinds a function that is still suspended when its run ends."""
 
 
+class _Interposed(NamedTuple):
+    """A turn in which a thread runs something else than its job."""
+
+    function: Job
+
+    def __call__(self) -> None:
+        self.function()
+
+
 class LockstepThread:
     """A real thread that runs jobs in turns.
 
     Attributes:
         has_job: Whether a job has begun and has not returned.
         is_lost: Whether a turn has not ended.
+        process: The replica whose calls it runs; None for the test.
     """
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, process: object) -> None:
+        self.process: object = process
         self.has_job: bool = False
         self.is_lost: bool = False
         self._turns = SimpleQueue[Job | None]()
@@ -96,6 +107,13 @@ class LockstepThread:
                 raise
         self.is_lost = False
 
+    def interpose(self, function: Job) -> None:
+        """Call a function that neither waits nor raises in this thread. Its job does not resume."""
+        if threading.get_ident() == self._thread.ident:
+            function()
+        elif not self.is_lost:
+            self.give_turn(_Interposed(function))
+
     def _wait_for_end_of_turn(self) -> None:
         seconds_left = THREAD_TIMEOUT
         while True:
@@ -115,7 +133,10 @@ class LockstepThread:
     def suspend(self) -> None:
         """End the turn, and wait for the next one. Only the job calls this."""
         self._ends_of_turns.put(None)
-        if _get(self._turns) is None:
+        while isinstance(turn := _get(self._turns), _Interposed):
+            turn()
+            self._ends_of_turns.put(None)
+        if turn is None:
             self._turns.put(None)  # The loop of `_work` needs to see it too.
             raise RunEnded
 

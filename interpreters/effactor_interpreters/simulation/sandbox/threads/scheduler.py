@@ -12,6 +12,7 @@ Invariants:
 * Calls that are under way at the same time have different real threads.
 * What threads give to the loop arrives in the order in which they gave it.
 * A run with a thread never claims all schedules: the code between two waits is one step.
+* A call of a killed replica never continues, and holds no lock and no place in a pool.
 * After `end`, no thread of the run is left, and none holds a lock or stands in a line.
 
 Rejected:
@@ -41,11 +42,13 @@ from effactor_interpreters.simulation.sandbox.threads.calls import (
 )
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LockHolders
+from effactor_interpreters.simulation.sandbox.threads.sqlite_uses import SqliteUses
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Future
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
     from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock
@@ -87,6 +90,7 @@ class SimulatedThreads:
         running: The one whose turn it is; None while the loop's thread runs.
         pools: By executor, or by worker of anyio.
         locks: Who holds which lock.
+        sqlite: What replicas have open in `sqlite3`.
     """
 
     def __init__(
@@ -104,6 +108,8 @@ class SimulatedThreads:
         self.running: ThreadCall | None = None
         self.pools: dict[object, SimulatedPool] = {}
         self.locks: LockHolders = LockHolders()
+        self.sqlite: SqliteUses = SqliteUses()
+        self._killed: list[ThreadCall] = []  # they are unwound at the end
         self._clock = clock
         self._counters = counters
         self._participants = participants
@@ -143,7 +149,7 @@ class SimulatedThreads:
         else:
             name = self._unused_name(caller)
             self._record.left_out[_BETWEEN_WAITS] = None
-        call = ThreadCall(name, caller, owner, pool, job, future)
+        call = ThreadCall(name, caller, owner, self._participants.current_process(), pool, job, future)
         self.calls.append(call)
         pool.calls.append(call)
         if len(pool.calls) <= pool.size:
@@ -175,9 +181,11 @@ class SimulatedThreads:
 
     def _begin(self, call: ThreadCall) -> None:
         pool = call.pool
-        thread = next((thread for thread in pool.threads if not thread.has_job), None)
+        # What a thread keeps for itself, such as a connection, must not reach another process.
+        own = (thread for thread in pool.threads if thread.process is call.process)
+        thread = next((thread for thread in own if not thread.has_job), None)
         if thread is None:
-            thread = LockstepThread(f"{pool.name}_{len(pool.threads)}")
+            thread = LockstepThread(f"{pool.name}_{len(pool.threads)}", call.process)
             pool.threads.append(thread)
         call.thread = thread
         self._continue(call, thread)
@@ -185,6 +193,8 @@ class SimulatedThreads:
     def _continue(self, call: ThreadCall, thread: LockstepThread) -> None:
         """Let a call run until it waits or returns, and pass on what it has given to the loop."""
         self._give_turn(call, thread)
+        if self._participants.is_killed(call.process):
+            return  # It has killed its own replica.
         actions = call.outbox
         call.outbox = []
         if not thread.has_job:
@@ -198,6 +208,7 @@ class SimulatedThreads:
     def _give_turn(self, call: ThreadCall, thread: LockstepThread) -> None:
         self.running = call
         self._participants.thread_caller = call.caller
+        self._participants.thread_system = call.process
         try:
             thread.give_turn(partial(self._run_job, call))
         except EscapedEffect as error:
@@ -215,15 +226,33 @@ class SimulatedThreads:
             self.locks.release_all(call)
 
     def _finish(self, call: ThreadCall, deliver_result: Job | None) -> None:
+        self._remove(call)
+        if deliver_result is not None:
+            deliver_result()
+
+    def _remove(self, call: ThreadCall) -> None:
         pool = call.pool
+        was_admitted = call in pool.calls[: pool.size]
         self.calls.remove(call)
         pool.calls.remove(call)
-        if len(pool.calls) >= pool.size:
+        if was_admitted and len(pool.calls) >= pool.size:
             # The call that has just moved up among the first *size*.
             admitted = pool.calls[pool.size - 1]
             self._expect(admitted, "began", partial(self._begin, admitted))
-        if deliver_result is not None:
-            deliver_result()
+
+    def kill(self, process: System) -> None:
+        """Stop the calls of a replica for good, and free what they hold."""
+        # The latest first, so that none of them is admitted to its pool.
+        for call in [call for call in reversed(self.calls) if call.process is process]:
+            self._remove(call)
+            self._killed.append(call)
+            if call.event is not None:
+                self._scheduler.arrivals.remove(call.event)
+            if call.timer is not None:
+                call.timer.cancel()
+            if call.thread is not None and call.thread.has_job:
+                call.thread.interpose(partial(self.locks.release_all, call))
+        self.sqlite.kill(process)
 
     # ------------------------------------------------------------ waits
 
@@ -299,7 +328,7 @@ class SimulatedThreads:
         if not wait.is_sleep:
             what = f"timeout of {seconds:g} s for {wait.what}"
         timer = self._scheduler.call_later(max(seconds, _MOMENT), expire, what)
-        timer.system = None  # A fault that stops a replica stops no thread.
+        timer.system = None  # A pause of a replica stops no thread.
         if wait.is_sleep:
             timer.is_work = True
             jitter = self._jitter
@@ -421,10 +450,12 @@ class SimulatedThreads:
 
     def end(self) -> None:
         """Unwind the calls that are suspended, and end the real threads."""
+        self.sqlite.end()
         if not self.pools:
             return
         with ExitStack() as closing:  # Ctrl-C in one of these must not skip the others.
             closing.callback(self.calls.clear)
+            closing.callback(self._killed.clear)
             closing.callback(self.pools.clear)
             for pool in self.pools.values():
                 closing.callback(pool.calls.clear)
@@ -437,7 +468,7 @@ class SimulatedThreads:
     def _unwind_each(self) -> bool:
         """Give each suspended call a turn; tell whether there was any."""
         has_unwound = False
-        for call in self.calls:
+        for call in (*self.calls, *self._killed):
             if call.wait is not None and call.thread is not None and not call.thread.is_lost:
                 has_unwound = True
                 with suppress(EscapedEffect):  # The run has its result already.

@@ -4,6 +4,9 @@ SQLite waits in C: it tries again after ever longer sleeps, until the `timeout` 
 A suspended thread that holds the lock would never get its turn. So while a run has calls in
 threads, statements run without that timeout, and the attempts and sleeps are made here.
 
+The statements of a replica are also recorded, so that its death can come before or after a commit,
+and frees its locks.
+
 In the body of a program, each statement is refused.
 """
 
@@ -29,9 +32,16 @@ from effactor_interpreters.simulation.sandbox.sqlite_attempts import (
 )
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
+from effactor_interpreters.simulation.sandbox.threads.sqlite_uses import SqliteUser
+from effactor_interpreters.simulation.world.commits import Commit, first_word, may_commit_in_sqlite
+from effactor_interpreters.simulation.world.participants import current_participants
+from effactor_interpreters.simulation.world.record import current_record
+from effactor_interpreters.storage.sqlite_files import IN_MEMORY, FileConnection
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+    from effactor_interpreters.simulation.world.commits import Side
+    from effactor_interpreters.simulation.world.record import RunRecord
 
 _REAL_EXIT: Final[Callable[..., object]] = vars(sqlite3.Connection)["__exit__"]
 
@@ -81,10 +91,60 @@ def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object
     return method
 
 
+def _recorded(name: str, run: Callable[..., object]) -> Callable[..., object]:
+    """Add what replicas need to such a replacement."""
+
+    def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
+        participants = current_participants.get()
+        connection = target.connection if isinstance(target, sqlite3.Cursor) else target
+        if not (participants and participants.replicas) or type(connection) is FileConnection:
+            return run(target, *args)
+        threads = current_threads.get()
+        record = current_record.get()
+        assert threads is not None
+        assert record is not None
+        process = participants.current_process()
+        # At the end of a run, nothing tells whose coroutine is closed.
+        may_be_dead = record.has_ended and any(participants.replicas.values())
+        if may_be_dead or participants.is_killed(process):
+            raise sqlite3.ProgrammingError("the process of this connection was killed")
+        if process is None:
+            threads.sqlite.record(target, None)
+            return run(target, *args)
+        sql = str(args[0]) if args else "COMMIT"
+        commit = None
+        if may_commit_in_sqlite(connection, sql, is_script=name == "executescript"):
+            commit = Commit("SQLite", first_word(sql), process)
+        _pass_commit(threads, record, "before", commit)
+        try:
+            result = run(target, *args)
+        finally:
+            thread = None if threads.running is None else threads.running.thread
+            threads.sqlite.record(target, SqliteUser(process, thread))
+        _pass_commit(threads, record, "after", commit)
+        return result
+
+    return method
+
+
+def _pass_commit(
+    threads: SimulatedThreads, record: RunRecord, side: Side, commit: Commit | None
+) -> None:
+    if threads.running is None:
+        record.pass_commit(side, commit)
+    elif commit is not None and record.on_commit is not None:
+        threads.send(partial(record.pass_commit, side, commit))
+        threads.wait(ThreadWait("sqlite3's commit", lambda: True, is_optional=True))
+
+
 def _through_cursor(name: str) -> Callable[..., object]:
     """Make what stands for a shortcut of a connection. The real one may bypass the cursor's."""
 
+    real: Callable[..., object] = vars(sqlite3.Connection)[name]
+
     def method(connection: sqlite3.Connection, *args: object) -> object:
+        if type(connection) is FileConnection and connection.path == IN_MEMORY:
+            return real(connection, *args)  # The simulation's own store, which nobody else locks.
         return getattr(sqlite3.Connection.cursor(connection), name)(*args)
 
     return method
@@ -110,8 +170,9 @@ def _exit(connection: sqlite3.Connection, kind: object, *details: object) -> obj
 def install(patches: Patches) -> None:
     """Replace the methods that may wait for a lock, also for connections that exist already."""
     for name in ("execute", "executemany", "executescript"):
-        patches.put_in_c_class(sqlite3.Cursor, name, _replacement(name, vars(sqlite3.Cursor)[name]))
+        method = _replacement(name, vars(sqlite3.Cursor)[name])
+        patches.put_in_c_class(sqlite3.Cursor, name, _recorded(name, method))
         patches.put_in_c_class(sqlite3.Connection, name, _through_cursor(name))
     commit = _replacement("commit", vars(sqlite3.Connection)["commit"])
-    patches.put_in_c_class(sqlite3.Connection, "commit", commit)
+    patches.put_in_c_class(sqlite3.Connection, "commit", _recorded("commit", commit))
     patches.put_in_c_class(sqlite3.Connection, "__exit__", _exit)

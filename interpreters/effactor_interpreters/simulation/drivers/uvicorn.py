@@ -1,0 +1,58 @@
+"""Let an idle server of uvicorn wait, so that virtual time can skip.
+
+Ten times in a second it would look whether it should exit, and renew its header `Date`. A simulated
+day would take two million steps. Here it is told of the first, and the header is made on demand.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from email.utils import formatdate
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.simulation.servers.connections import current_connections
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.drivers.pools import Foreign
+    from effactor_interpreters.simulation.internals.patches import Patches
+
+_CHANGED: Final = "effactor_should_exit_changed"
+
+
+def install(patches: Patches, uvicorn_server: Foreign) -> None:
+    """Replace the loop of a server, unless its configuration gives the ticks more to do."""
+    real_main_loop = uvicorn_server.Server.main_loop
+
+    async def main_loop(_connections: object, server: Foreign) -> None:
+        if server.config.limit_max_requests or server.config.callback_notify:
+            await real_main_loop(server)
+            return
+        changed = vars(server)[_CHANGED] = asyncio.Event()
+        while not await server.on_tick(0):
+            await changed.wait()
+            changed.clear()
+
+    patches.put_inside(current_connections, uvicorn_server.Server, "main_loop", main_loop)
+    patches.put(uvicorn_server.Server, "should_exit", property(_should_exit, _set_should_exit))
+    patches.put(uvicorn_server.ServerState, "default_headers", property(_headers, _set_headers))
+
+
+def _should_exit(server: Foreign) -> object:
+    return vars(server)["should_exit"]
+
+
+def _set_should_exit(server: Foreign, value: object) -> None:
+    vars(server)["should_exit"] = value
+    if _CHANGED in vars(server):
+        vars(server)[_CHANGED].set()
+
+
+def _headers(state: Foreign) -> list[tuple[bytes, bytes]]:
+    date = formatdate(time.time(), usegmt=True).encode()
+    headers: list[tuple[bytes, bytes]] = vars(state)["default_headers"]
+    return [(name, date if name == b"date" else value) for name, value in headers]
+
+
+def _set_headers(state: Foreign, headers: object) -> None:
+    vars(state)["default_headers"] = headers
