@@ -250,6 +250,7 @@ def _waiting(effort: Effort, server: Server) -> list[Row]:
 async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
     """Measure a replica that has made its plans for small tables, before and after ANALYZE."""
     connection = await import_module("asyncpg").connect(server.url)
+    await connection.execute("SET search_path = effactor")
     ids = map(str, count())
     async with ActorSystem() as system, Durable(system, server.url, [approval]) as durable:
 

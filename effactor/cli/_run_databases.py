@@ -20,7 +20,7 @@ from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.storage.database import Database
 from effactor_interpreters.storage.postgres import PostgresDatabase
-from effactor_interpreters.storage.urls import is_url
+from effactor_interpreters.storage.urls import is_url, plain_address
 
 _TOOLS_OF_TEMPORAL: Final = (
     "runs on Temporal are workflows, and the id of a run is that of its workflow; use Temporal's "
@@ -52,8 +52,8 @@ def request_of(
         raise WrongInput(_TOOLS_OF_TEMPORAL)
     # The constructor of `Durable` creates a missing file, but does not connect to a server.
     for where in (database, store):
-        if where is not None and not is_url(where):
-            _check_file(Path(where))
+        if where is not None and not is_url(plain_address(where)):
+            _check_file(Path(plain_address(where)))
 
     async def make_request() -> T:
         async with ActorSystem(renames=renames, codec=codec) as system:
@@ -77,7 +77,7 @@ async def _check_tables(database: Database) -> None:
     if isinstance(database, PostgresDatabase) and not await database.has_tables():
         raise WrongInput(
             f"{database.path} has no tables of effactor; name the database of a Durable, with the "
-            "same search_path"
+            "same ?schema="
         )
 
 

@@ -60,6 +60,8 @@ def answer_keys(function: Any) -> list[object]:
     """
     if function.__class__ is partial:
         return [function, *answer_keys(function.func)]
+    if hasattr(function.__class__, "__effactor_decorated__"):  # the step of a `@transaction`
+        return [function, function.__effactor_decorated__]
     if not hasattr(function, "__self__"):
         return [function, function.__class__.__call__]
     owner = function.__self__

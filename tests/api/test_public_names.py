@@ -78,7 +78,7 @@ def test_all_other_modules_begin_with_an_underscore() -> None:
     names = {module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")}
     assert {name for name in names if "._" not in name} == {
         *(module.__name__ for module in (*HOMES, *COMPAT)),
-        *("effactor.cli", "effactor.compat", "effactor.flow.quorum"),
+        *("effactor.cli", "effactor.compat", "effactor.flow.quorum", "effactor.sqlalchemy"),
     }
 
 

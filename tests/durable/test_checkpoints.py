@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 from lives import DAY, Book, BusyError, Engine, Note, as_main, life, process, simulated, ticking
+from postgres_node import with_search_path
 from temporal_servers import connected
 from waiting import until
 
@@ -830,7 +831,7 @@ async def test_a_replaced_owner_on_postgres_begins_no_call(
     has_left = asyncio.Event()
 
     async def lose_the_run() -> None:
-        connection = await asyncpg.connect(url)
+        connection = await asyncpg.connect(with_search_path(url))
         await connection.execute("UPDATE effactor_runs SET epoch = epoch + 1, owner = 'other'")
         await connection.close()
 
@@ -916,7 +917,7 @@ async def test_a_postgres_from_before_checkpoints_gets_their_table(
     url = postgres_server.new_schema()
     async with process(main, path=url):
         pass
-    connection = await asyncpg.connect(url)
+    connection = await asyncpg.connect(with_search_path(url))
     await connection.execute("DROP TABLE effactor_checkpoints")
     await connection.close()
     OUTSIDE.body = pay_one

@@ -39,7 +39,7 @@ def double(number: int) -> Do[int]:
 
 @asynccontextmanager
 async def connected(url: str) -> AsyncGenerator[Any]:
-    connection = await asyncpg.connect(url)
+    connection = await asyncpg.connect(postgres_node.with_search_path(url))
     try:
         yield connection
     finally:
@@ -77,7 +77,7 @@ async def test_a_run_that_starts_in_a_transaction_exists_only_if_that_commits(
 async def test_a_connection_to_other_tables_or_without_a_transaction_is_refused(
     postgres_server: PostgresNode,
 ) -> None:
-    ours, with_tables, without_tables = (postgres_server.new_schema() for _ in range(3))
+    ours, with_tables, without_tables = (postgres_server.new_database() for _ in range(3))
     async with outsider(path=with_tables) as other:
         await other.runs()
     async with outsider(double, path=ours) as durable:
@@ -113,15 +113,14 @@ async def test_a_database_that_cannot_be_used_gives_one_error_and_loses_nothing(
     assert "upgrade effactor" in await refusal(postgres_url)
     sql("UPDATE effactor_format SET format = format - 1")
 
-    assert "create the schema" in await refusal(f"{postgres_url}?search_path=missing")
-
     user = new_name().replace("-", "_")
     sql(f"CREATE USER {user} PASSWORD '{postgres_node.PASSWORD}'")
-    sql(f"GRANT SELECT ON ALL TABLES IN SCHEMA public TO {user}")
+    sql(f"GRANT SELECT ON ALL TABLES IN SCHEMA effactor TO {user}")
+    sql(f"GRANT USAGE ON SCHEMA effactor TO {user}")
     sql("REVOKE EXECUTE ON FUNCTION pg_terminate_backend FROM PUBLIC")
     limited = postgres_url.replace(postgres_node.USER, user)
     assert "all rights on the tables effactor_*" in await refusal(limited)
-    sql(f"GRANT INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO {user}")
+    sql(f"GRANT INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA effactor TO {user}")
     async with process(double, path=limited) as durable:
         assert await durable.result("r") == 4
         assert await durable.prune(0) == 1
@@ -207,18 +206,18 @@ async def test_an_idle_replica_reads_few_rows_however_many_runs_wait(
 ) -> None:
     rows_read = """
         SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables
-        WHERE relid = 'effactor_runs'::regclass
+        WHERE relname = 'effactor_runs' AND schemaname = $1
     """
 
     def poll() -> Transaction[int]:
         yield from run_ownership.join("idle", 10.0, is_alone=False)
-        [[before]] = yield from execute(rows_read)
+        [[before]] = yield from execute(rows_read, url.partition("?schema=")[2])
         for _ in range(8):  # from the sixth use of a statement on, Postgres may keep one plan
             yield from run_ownership.renew("idle", 10.0)
             yield from run_ownership.news("idle")
             yield from run_ownership.claim("idle", 1.0, 100)
             yield from run_ownership.claim("idle", 1.0, 100, are_new=True)
-        [[after]] = yield from execute(rows_read)
+        [[after]] = yield from execute(rows_read, url.partition("?schema=")[2])
         return int(after - before)
 
     url = postgres_server.new_schema()

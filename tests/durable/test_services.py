@@ -32,7 +32,7 @@ async def enter(where: Any, *modules: str, service: str | None = None) -> None:
 @on_sql
 async def test_another_service_is_refused_with_the_way_out(engine: Engine) -> None:
     await enter(engine.where, "billing.reminders")
-    refusal = r"service 'billing', and this is 'news'; .*search_path=.*service='billing'"
+    refusal = r"service 'billing', and this is 'news'; .*schema=.*service='billing'"
     with pytest.raises(ValueError, match=refusal):
         await enter(engine.where, "news.reminders")
     await enter(engine.where, "news.reminders", service="billing")

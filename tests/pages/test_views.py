@@ -254,7 +254,7 @@ def read_only_url(postgres_server: PostgresNode) -> str:
     url = postgres_server.new_database()
     sample_runs.fill(url)
     role = "CREATE ROLE viewer LOGIN PASSWORD 'eyes'"
-    postgres_server.sql(f"{role}; GRANT SELECT ON ALL TABLES IN SCHEMA public TO viewer", url)
+    postgres_server.sql(f"{role}; GRANT pg_read_all_data TO viewer", url)
     return postgres_server.url_of(url.rpartition("/")[2], "viewer", "eyes")
 
 

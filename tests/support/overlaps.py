@@ -7,11 +7,13 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from postgres_node import with_search_path
 from waiting import until
 
 from effactor._arguments import imported
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.user_connections import OfAsyncpg
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -48,10 +50,10 @@ class Tables(NamedTuple):
         Returns:
             The result of *second*.
         """
-        connection = await asyncpg.connect(self.url)
+        connection = await asyncpg.connect(with_search_path(self.url))
         try:
             async with connection.transaction():
-                await self.database.write_within(connection, first)
+                await self.database.write_within(OfAsyncpg(connection), first)
                 running = asyncio.ensure_future(second())
 
                 async def has_ended_or_waits() -> bool:

@@ -63,6 +63,13 @@ def _quick_secret() -> str:
     return f"SCRAM-SHA-256$1:{salt_text}${stored}:{server}"
 
 
+def with_search_path(url: str) -> str:
+    """Turn the URL of a store into one for any driver, on which plain SQL finds our tables."""
+    address, _, schema = url.partition("?schema=")
+    separator = "&" if "?" in address else "?"
+    return f"{address}{separator}options=-csearch_path%3D{schema or 'public,effactor'}"
+
+
 class PostgresNode:
     """A server with the superuser `USER`. `new_database` gives the URL of an empty store."""
 
@@ -119,12 +126,11 @@ class PostgresNode:
         """Create an empty schema, which is much quicker, and return a URL that uses it."""
         name = f"test_{uuid4().hex[:12]}"
         self.sql(f"CREATE SCHEMA {name}")
-        return f"{self.url}?search_path={name}"
+        return f"{self.url}?schema={name}"
 
     def sql(self, statement: str, url: str | None = None) -> list[str]:
         """Run a statement, and return its rows, with | between their values."""
-        # Only asyncpg takes a setting of the server as an option of its own.
-        address = (url or self.url).replace("?search_path=", "?options=-csearch_path%3D")
+        address = with_search_path(url or self.url)
         command = [str(self._programs / "psql"), "-XAtq", "-c", statement, address]
         return subprocess.check_output(command, text=True).splitlines()
 

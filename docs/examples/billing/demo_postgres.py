@@ -55,7 +55,7 @@ async def empty_database() -> AsyncGenerator[str]:
     try:
         await connection.execute(f"CREATE SCHEMA {schema}")
         try:
-            yield f"{url}{'&' if '?' in url else '?'}search_path={schema}"
+            yield f"{url}{'&' if '?' in url else '?'}schema={schema}"
         finally:
             await connection.execute(f"DROP SCHEMA {schema} CASCADE")
     finally:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
 
@@ -75,18 +75,27 @@ class StepCheckpoints:
     """The `CheckpointRecords` of a step.
 
     Attributes:
+        step: The one that is performed.
+        values: Encodes its results.
+        journal: That of its run.
         has_ended: Whether no more calls may begin.
         error: Why the step has no outcome, whatever its code has made of that; or None.
     """
 
     def __init__(
-        self, step: DurableStep, table: CheckpointTable, values: Values, system: System
+        self,
+        step: DurableStep,
+        table: CheckpointTable,
+        values: Values,
+        system: System,
+        journal: JournalName,
     ) -> None:
         self.has_ended: bool = False
         self.error: Exception | None = None
-        self._step = step
+        self.step: DurableStep = step
+        self.values: Values = values
+        self.journal: JournalName = journal
         self._table = table
-        self._values = values
         self._system = system
         self._loop = asyncio.get_running_loop()
         self._task = asyncio.current_task()  # only the engine cancels it
@@ -98,11 +107,11 @@ class StepCheckpoints:
     @property
     def attempt(self) -> int:
         """Which attempt of the step this is, from 1."""
-        return self._step.attempt
+        return self.step.attempt
 
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
-        return self._values.digest(value)
+        return self.values.digest(value)
 
     async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
         """Return the stored outcome, or None."""
@@ -127,12 +136,12 @@ class StepCheckpoints:
             self._refuse()
         work, path, within, name = checkpoint
         try:
-            body = self._values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
+            body = self.values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
         except Unencodable as refusal:
             self._stop(OutcomeUnstorable.of(self._described(checkpoint), refusal))
         stored = self._stored[work]
         now = self._system.world.now().timestamp()
-        step = self._step.position
+        step = self.step.position
         row = CheckpointRow(work, path, within, as_text(name), step, now, len(stored), body)
         body = await self._retrying(partial(self._table.write, row))
         stored[path] = ListedCheckpoint(path, within, name)
@@ -158,7 +167,7 @@ class StepCheckpoints:
 
     def refuse_step(self, reason: str) -> NoReturn:
         """Leave the step without an outcome, so that its run is stuck for this reason."""
-        self._stop(StepStuck(f"the step `{self._step.text}` cannot continue: {reason}"))
+        self._stop(StepStuck(f"the step `{self.step.text}` cannot continue: {reason}"))
 
     def warn_of_unreached(self) -> None:
         """Tell of stored checkpoints that a step has not come to, although it has succeeded."""
@@ -168,8 +177,8 @@ class StepCheckpoints:
                 "the step %s, `%s`, was repeated and has not come to %d of its stored checkpoints, "
                 "such as %s; if their names or arguments have changed, these calls were made again "
                 "with new keys",
-                quoted(self._step.key),
-                self._step.text,
+                quoted(self.step.key),
+                self.step.text,
                 len(names),
                 quoted(sorted(set(names))[:_SHOWN_NAMES]),
             )
@@ -190,11 +199,11 @@ class StepCheckpoints:
         ]
 
     def _described(self, checkpoint: CheckpointId) -> str:
-        return f"the checkpoint {quoted(checkpoint.name)} of the step `{self._step.text}`"
+        return f"the checkpoint {quoted(checkpoint.name)} of the step `{self.step.text}`"
 
     def _decoded(self, checkpoint: CheckpointId, body: str) -> Exit[Any, Any]:
         try:
-            return self._values.loads_exit(body)
+            return self.values.loads_exit(body)
         except Undecodable as error:
             self._stop(StepStuck(f"{self._described(checkpoint)} cannot be read: {error}"))
 
@@ -206,7 +215,7 @@ class StepCheckpoints:
             except StoreFailed as error:
                 if is_first:
                     text = "a checkpoint of the step %s tries again each second: %s"
-                    _LOG.error(text, quoted(self._step.key), error)
+                    _LOG.error(text, quoted(self.step.key), error)
                 is_first = False
             except Exception as error:
                 self._stop(error)

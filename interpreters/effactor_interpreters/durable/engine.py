@@ -27,9 +27,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.permits import LimitWaits
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.state_machine import Machine
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.user_connections import UserConnection
     from effactor_interpreters.storage.values import Values
 
 State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
@@ -197,7 +198,13 @@ class Engine(Protocol):
         """List the runs that are in memory. Any thread may call it."""
         ...
 
-    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
+    async def journal_name(self) -> JournalName:
+        """Return what tells its runs from those of other services."""
+        ...
+
+    async def start(
+        self, run: str, call: ProgramCall, connection: UserConnection | None = None
+    ) -> StartedRun:
         """Start a run, unless this id has one. With a *connection*, in the caller's transaction."""
         ...
 
@@ -209,11 +216,17 @@ class Engine(Protocol):
         """Resume or fail a stuck run; raise the `ValueError` of `refusal_of` for any other."""
 
     async def signal(
-        self, run: str, name: str, body: str, key: str | None = None, link: str = ""
+        self,
+        run: str,
+        name: str,
+        body: str,
+        key: str | None = None,
+        link: str = "",
+        connection: UserConnection | None = None,
     ) -> bool:
         """Store a signal, once for each *key*; return False if the run has ended without it.
 
-        The *link* to its span becomes the `detail` of its event.
+        The *link* to its span becomes the `detail` of its event. A *connection* is as for `start`.
         """
         ...
 

@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
     from effactor_interpreters.durable.checkpoints import CheckpointTable
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
 
@@ -91,6 +91,7 @@ class Performer:
                 raise TypeError(f"Durable: handlers takes only subclasses of Effect; {way_out}")
             check_callable("Durable", f"handlers[{name}]", function, "a function")
         self.is_suspending: bool = False  # from the start of the grace period
+        self.journal: JournalName  # from the opening of the engine on
         self._public = system
         self._system = system_of(system)
         self._handlers = dict(handlers)
@@ -108,7 +109,7 @@ class Performer:
         """
         if step.key in self._unstorable:
             raise OutcomeUnstorable(self._unstorable[step.key])
-        checkpoints = StepCheckpoints(step, table, self._values, self._system)
+        checkpoints = StepCheckpoints(step, table, self._values, self._system, self.journal)
         try:
             with self._values.naming_shared():
                 with run_metrics_of(self._system).measuring(step.operation) as measured:

@@ -144,6 +144,10 @@ class StepCatalog:
         cls = class_of(target)
         if cls is FunctionType:
             yield from self._used_by(target)
+            # The call of a function with `@transaction` makes a step of another function.
+            name = _defined_name(target) or path
+            if name is not None and "__effactor_step__" in vars(target):
+                yield _Mention(vars(target)["__effactor_step__"], f"{name}()")
         elif cls is MethodType:
             yield _Mention(target.__func__, None, is_only_called=True)
         elif issubclass(cls, type):

@@ -47,6 +47,31 @@ class DurableStep(NamedTuple):
     attempt: int = 1
 
 
+class StepOrigin(NamedTuple):
+    """The parts of a step's key: its run, and the beginning of the seed that this run had."""
+
+    run: str
+    seed: str
+
+
+def origin_of(key: str) -> StepOrigin:
+    """Take the key of a step apart."""
+    run, seed, _position = key.rsplit("/", 2)
+    return StepOrigin(run, seed)
+
+
+class JournalName(NamedTuple):
+    """Tells the runs of one service from all others, for records in a database of the user.
+
+    Attributes:
+        identity: It is the same in all processes, and by every address.
+        schema: For our tables in Postgres.
+    """
+
+    identity: str
+    schema: str
+
+
 class Identity(NamedTuple):
     """What makes two steps the same step.
 

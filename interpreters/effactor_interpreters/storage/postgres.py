@@ -39,7 +39,14 @@ from effactor_interpreters.storage.postgres_pool import (
     ConnectionPool,
     without_reset,
 )
-from effactor_interpreters.storage.transactions import execute, for_postgres, lock
+from effactor_interpreters.storage.postgres_schema import (
+    DEFAULT_SCHEMA,
+    SCHEMA_NAME,
+    creation_in,
+    in_schema,
+)
+from effactor_interpreters.storage.transactions import execute, lock
+from effactor_interpreters.storage.user_connections import OfSqlAlchemy, UserConnection
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -64,14 +71,14 @@ _URL: Final = re.compile(
 )
 _PREPARED_OPTION: Final = "prepared_statements"
 _POOL_SIZE_OPTION: Final = "pool_size"
+_SCHEMA_OPTION: Final = "schema"
 
 # A file has its format in its header. The identity tells whether two connections use these tables.
-_FORMAT_TABLE: Final = "CREATE TABLE effactor_format (format bigint, identity text)"
+_FORMAT_TABLE: Final = "effactor_format"
+_FORMAT_COLUMNS: Final = "format bigint, identity text"
 _SET_FORMAT: Final = "INSERT INTO effactor_format VALUES ($1, gen_random_uuid())"
 # It reads the catalog itself: to_regclass() may answer from a cache that is older than a lock.
-_HAS_TABLE: Final = """
-    SELECT 1 FROM pg_tables WHERE tablename = $1 AND schemaname = ANY(current_schemas(false))
-"""
+_HAS_TABLE: Final = "SELECT 1 FROM pg_tables WHERE schemaname = $1 AND tablename = $2"
 
 # Only the statements of our own transactions begin with this comment, which has their idle timeout.
 _MARK: Final = "/* effactor {milliseconds:.0f} ms */"
@@ -92,8 +99,7 @@ _ADVICE: Final = {
     "26000": _POOLER_ADVICE,
     "28P01": "; check the user and the password in the URL",
     "3D000": "; create it, or name another in the URL",
-    "3F000": "; create the schema of the search_path, and grant the user USAGE on it",
-    "42501": "; grant the user CREATE on the schema, or all rights on the tables effactor_*",
+    "42501": "; grant the user USAGE on the schema, and all rights on the tables effactor_*",
     "42P05": _POOLER_ADVICE,
     "53100": "; free some space on the disk of the server",
     TOO_MANY_CONNECTIONS: (
@@ -124,6 +130,7 @@ class _Settings(NamedTuple):
     url: str
     prepares: bool
     pool_size: int
+    schema: str
 
 
 def _settings_of(where: str, url: str) -> _Settings:
@@ -131,6 +138,7 @@ def _settings_of(where: str, url: str) -> _Settings:
     options: list[str] = []
     prepares = True
     pool_size = _DEFAULT_POOL_SIZE
+    schema = DEFAULT_SCHEMA
     for option in filter(None, query.split("&")):
         name, _, value = option.partition("=")
         if name == _PREPARED_OPTION:
@@ -143,9 +151,18 @@ def _settings_of(where: str, url: str) -> _Settings:
                     f"{where}: {_POOL_SIZE_OPTION} in the URL must be a number from 1 to 9999"
                 )
             pool_size = int(value)
+        elif name == _SCHEMA_OPTION:
+            if not SCHEMA_NAME.fullmatch(value):
+                raise ValueError(
+                    f"{where}: {_SCHEMA_OPTION} in the URL must be a name of up to 63 letters, "
+                    "digits, underscores and hyphens, such as billing_runs"
+                )
+            schema = value
         else:
             options.append(option)
-    return _Settings(f"{address}?{'&'.join(options)}".removesuffix("?"), prepares, pool_size)
+    return _Settings(
+        f"{address}?{'&'.join(options)}".removesuffix("?"), prepares, pool_size, schema
+    )
 
 
 class _DriverError(Exception):
@@ -180,6 +197,7 @@ class PostgresDatabase:
     """A `Database` on a server.
 
     Attributes:
+        schema: The one that has the tables.
         idle_timeout: Seconds for which the server lets a transaction wait for its next statement.
     """
 
@@ -190,6 +208,7 @@ class PostgresDatabase:
         self.idle_timeout: float = 5.0
         asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
         settings = _settings_of(where, url)
+        self.schema: str = settings.schema
         cache_size = _PREPARED_STATEMENTS if settings.prepares else 0
         create_pool = partial(
             asyncpg.create_pool,
@@ -234,18 +253,24 @@ class PostgresDatabase:
 
     async def has_tables(self) -> bool:
         """Tell whether the database has the tables of effactor, and create none."""
-        return await self._transact(_has_table, is_repeatable=True)
+        return await self._transact(partial(_has_table, self.schema), is_repeatable=True)
 
     async def _check_tables(self) -> None:
         # Even with IF NOT EXISTS, CREATE needs the right to create, and fails beside another one.
         if not await self.has_tables():
-            await self._transact(_create_tables, begins=True, is_repeatable=True)
+            await self._transact(
+                partial(_create_tables, self.schema), begins=True, is_repeatable=True
+            )
         read = partial(execute, "SELECT format, identity FROM effactor_format")
         [[stored_format, identity]] = await self._transact(read, is_repeatable=True)
         check_format(self.path, stored_format)
         for table in ADDED_TABLES:
-            if not await self._transact(partial(_has_table, table), is_repeatable=True):
-                await self._transact(partial(_add_table, table), begins=True, is_repeatable=True)
+            if not await self._transact(
+                partial(_has_table, self.schema, table), is_repeatable=True
+            ):
+                await self._transact(
+                    partial(_add_table, self.schema, table), begins=True, is_repeatable=True
+                )
         self._identity = identity
 
     # ------------------------------------------------------------ transactions
@@ -281,32 +306,41 @@ class PostgresDatabase:
             may_share=is_urgent,
         )
 
-    async def write_within(self, connection: AsyncpgConnection, transaction: Transaction[A]) -> A:
+    async def write_within(self, connection: UserConnection, transaction: Transaction[A]) -> A:
         """Run a transaction on a user's connection, as a part of the one that is open there.
 
         Raises:
             ValueError: If the connection leads to other tables, where no replica would look. Also
                 if no transaction is open, because a later rollback would undo nothing.
         """
-        if not connection.is_in_transaction():
-            raise ValueError(
-                'connection has no open transaction; use it inside of "async with '
-                'connection.transaction()", and with SQLAlchemy after the first statement'
-            )
         if self._identity is None:
             await self._check_tables()
+        checked = self._in_these_tables(transaction)
+        if isinstance(connection, OfSqlAlchemy):
+            return await connection.run(self.schema, checked)
+        driver = connection.connection
+        if not driver.is_in_transaction():
+            raise ValueError(
+                'connection has no open transaction; use it inside of "async with '
+                'connection.transaction()"'
+            )
         try:
-            async with connection.transaction():
-                identities = await _run(connection, _identities())
-                if identities != [self._identity]:
-                    raise ValueError(
-                        f"connection does not lead to the tables of {self.path}; connect it to "
-                        "that database, with the same search_path"
-                    )
-                return await _run(connection, transaction)
+            async with driver.transaction():
+                return await _run(driver, self.schema, checked)
         except _DriverError as error:
             reason = error.reason
         raise StoreFailed(self.path, reason)
+
+    def _in_these_tables(self, transaction: Transaction[A]) -> Transaction[A]:
+        rows: Sequence[Row] = ()
+        if (yield from _has_table(self.schema)):
+            rows = yield from execute("SELECT identity FROM effactor_format")
+        if [identity for [identity] in rows] != [self._identity]:
+            raise ValueError(
+                f"connection does not lead to the tables of {self.path}; connect it to that "
+                "database"
+            )
+        return (yield from transaction)
 
     async def _transact(
         self,
@@ -361,7 +395,9 @@ class PostgresDatabase:
                     connection, f"BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL {timeout}"
                 )
             try:
-                result = await _run(connection, make(), mark=mark, commits_each=not begins)
+                result = await _run(
+                    connection, self.schema, make(), mark=mark, commits_each=not begins
+                )
             except _DriverError:
                 raise
             except Exception:
@@ -401,6 +437,7 @@ async def _command(connection: AsyncpgConnection, sql: str, *, is_commit: bool =
 
 async def _run(
     connection: AsyncpgConnection,
+    schema: str,
     transaction: Transaction[A],
     *,
     mark: str = "",
@@ -411,7 +448,7 @@ async def _run(
         statement = next(transaction)
         while True:
             try:
-                rows = await _fetch(connection, statement, mark)
+                rows = await _fetch(connection, mark + in_schema(schema, statement.sql), statement)
             except Exception as error:
                 raise _DriverError(error, is_commit=commits_each) from None
             statement = transaction.send(rows)
@@ -420,8 +457,7 @@ async def _run(
         return result
 
 
-async def _fetch(connection: AsyncpgConnection, statement: Statement, mark: str) -> Sequence[Row]:
-    sql = mark + for_postgres(statement.sql)
+async def _fetch(connection: AsyncpgConnection, sql: str, statement: Statement) -> Sequence[Row]:
     if not statement.more_values:
         return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
     all_values = [statement.values, *statement.more_values]
@@ -434,28 +470,21 @@ async def _fetch(connection: AsyncpgConnection, statement: Statement, mark: str)
     return rows
 
 
-def _has_table(table: str = "effactor_format") -> Transaction[bool]:
-    return bool((yield from execute(_HAS_TABLE, table)))
+def _has_table(schema: str, table: str = _FORMAT_TABLE) -> Transaction[bool]:
+    return bool((yield from execute(_HAS_TABLE, schema, table)))
 
 
-def _add_table(table: str) -> Transaction[None]:
+def _add_table(schema: str, table: str) -> Transaction[None]:
     yield from lock("tables")
-    if not (yield from _has_table(table)):
+    if not (yield from _has_table(schema, table)):
         yield from execute(creation_of(table))
 
 
-def _create_tables() -> Transaction[None]:
+def _create_tables(schema: str) -> Transaction[None]:
     yield from lock("tables")
-    if (yield from _has_table()):
+    if (yield from _has_table(schema)):
         return
+    yield from execute(creation_in(schema, _FORMAT_TABLE, _FORMAT_COLUMNS))
     for statement in schema_statements():
         yield from execute(statement)
-    yield from execute(_FORMAT_TABLE)
     yield from execute(_SET_FORMAT, FORMAT)
-
-
-def _identities() -> Transaction[list[str]]:
-    rows: Sequence[Row] = ()
-    if (yield from _has_table()):
-        rows = yield from execute("SELECT identity FROM effactor_format")
-    return [identity for [identity] in rows]

@@ -341,7 +341,7 @@ class SqliteDatabase:
 
 
 def _identity() -> Transaction[str]:
-    # Only the workers of Temporal ask for it, so other files do not have this table.
+    # Only those who enter a `Durable` ask for it, so other files do not have this table.
     yield from execute(
         "CREATE TABLE IF NOT EXISTS effactor_identity AS SELECT hex(randomblob(16)) AS identity"
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
 from effactor._quoting import quoted
 from effactor.errors import RunSuspended, StoreFailed
@@ -30,8 +30,10 @@ from effactor_interpreters.durable.sql.replica_leases import SimulatedLease
 from effactor_interpreters.durable.sql.results import Results
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED
 from effactor_interpreters.durable.state_machine import TERMINATED, Ending
+from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.postgres import PostgresDatabase
+from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
@@ -51,8 +53,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.sql.statuses import Relatives
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.runtime.state.replicas import ReplicaState
-    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.user_connections import UserConnection
 
 A = TypeVar("A")
 
@@ -107,6 +109,12 @@ class SqlEngine:
         """Return the seconds since 1970."""
         return self._world.now().timestamp()
 
+    async def journal_name(self) -> JournalName:
+        """Return the identity of the tables, and their schema."""
+        database = self.database
+        schema = database.schema if isinstance(database, PostgresDatabase) else DEFAULT_SCHEMA
+        return JournalName(await database.identity(), schema)
+
     def machines(self) -> list[Machine]:
         """List the runs that are in memory."""
         replica = self.replica
@@ -134,6 +142,7 @@ class SqlEngine:
             enter = partial(service_name.enter, self._service, self.database.path)
             await self.database.write(enter, is_repeatable=True)
             self._has_checked_service = True
+        self._environment.performer.journal = await self.journal_name()
         self._actors = actors
         self._is_suspended = False
         if not await self._join():
@@ -287,7 +296,9 @@ class SqlEngine:
 
     # ------------------------------------------------------------ starting and waiting
 
-    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
+    async def start(
+        self, run: str, call: ProgramCall, connection: UserConnection | None = None
+    ) -> StartedRun:
         """Start a run, unless this id has one. With a *connection*, in the caller's transaction."""
         if not self._has_checked_service:  # this process has not entered, so others perform the run
             check = partial(service_name.check, self._service, self.database.path)
@@ -295,8 +306,7 @@ class SqlEngine:
         if connection is not None and isinstance(self.database, PostgresDatabase):
             # It does not wake an old run: the caller's transaction would keep that locked.
             create = commands.create(run, call, self.now())
-            user_connection = cast("AsyncpgConnection", connection)
-            return (await self.database.write_within(user_connection, create)).run
+            return (await self.database.write_within(connection, create)).run
         context = self._context.copy()
         for variable, value in self._environment.system.carrier.capture().items():
             context.run(variable.set, value)
@@ -360,10 +370,22 @@ class SqlEngine:
         self.database.hints.send(DUE)
 
     async def signal(
-        self, run: str, name: str, body: str, key: str | None = None, link: str = ""
+        self,
+        run: str,
+        name: str,
+        body: str,
+        key: str | None = None,
+        link: str = "",
+        connection: UserConnection | None = None,
     ) -> bool:
         """Store a signal; return False if the run has ended without it."""
-        return await self._send(NewItem(run, "signal", name, body, link), key)
+        item = NewItem(run, "signal", name, body, link)
+        if connection is not None and isinstance(self.database, PostgresDatabase):
+            # No hint can follow the caller's commit, so the next poll finds the signal.
+            with self._naming_unknown_runs():
+                deliver = inbox.deliver(item, key, self.now())
+                return (await self.database.write_within(connection, deliver)).is_stored
+        return await self._send(item, key)
 
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""

@@ -47,6 +47,6 @@ def check(name: str, path: str) -> Transaction[bool]:
             raise ValueError(
                 f"Durable: the runs in {path} belong to the service {quoted(stored)}, and this is "
                 f"{quoted(name)}; give each service its own file, or its own schema with "
-                f"?search_path= in the URL; if both are one service, pass service={quoted(stored)}"
+                f"?schema= in the URL; if both are one service, pass service={quoted(stored)}"
             )
     return bool(rows)

@@ -21,10 +21,9 @@ from __future__ import annotations
 
 import asyncio
 import time
-from inspect import iscoroutinefunction
 from typing import Final, final
 
-from effactor.programs._call import Call
+from effactor.programs._call import Call, is_async
 
 _OTHER_STEPS: Final = 10
 _BLOCKED: Final = 0.02  # seconds of one turn
@@ -36,7 +35,7 @@ def is_plain_call(operation: object) -> bool:
     """Tell whether a step calls a function on the loop that is not an `async def`."""
     if not isinstance(operation, Call) or operation.in_thread:
         return False
-    return not iscoroutinefunction(operation.function)
+    return not is_async(operation.function)
 
 
 @final

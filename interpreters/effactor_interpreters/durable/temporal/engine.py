@@ -36,6 +36,7 @@ from effactor_interpreters.durable.permits import LimitWaits
 from effactor_interpreters.durable.run_steps import awaited_limits
 from effactor_interpreters.durable.state_machine import DAMAGED, TERMINATED
 from effactor_interpreters.durable.step_codec import StepCodec
+from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.durable.temporal import listing, memo, same_store
 from effactor_interpreters.durable.temporal.checkpoints import (
     prune_checkpoints,
@@ -57,6 +58,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     digest_of_key,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
@@ -67,6 +69,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowState
     from effactor_interpreters.storage.store import Store
+    from effactor_interpreters.storage.user_connections import UserConnection
 
 # Any other status counts as failed.
 _STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
@@ -108,6 +111,7 @@ class TemporalEngine:
         async with self._connection.client(CONNECT_TIMEOUT) as client:
             request = service.DescribeNamespaceRequest(namespace=self._connection.namespace)
             await client.workflow_service.describe_namespace(request)
+        self._environment.performer.journal = await self.journal_name()
         programs = self._environment.programs
         limits = None
         mark = ""
@@ -216,7 +220,13 @@ class TemporalEngine:
 
     # ------------------------------------------------------------ starts and ends
 
-    async def start(self, run: str, call: ProgramCall, connection: object = None) -> StartedRun:
+    async def journal_name(self) -> JournalName:
+        """Name the task queue, without the host, which may have several addresses."""
+        return JournalName(f"{self._connection.namespace}/{self._connection.queue}", DEFAULT_SCHEMA)
+
+    async def start(
+        self, run: str, call: ProgramCall, connection: UserConnection | None = None
+    ) -> StartedRun:
         """Start a run, unless this id has one."""
         if await self._start_workflow(run, call):
             return StartedRun(call.text, call.digest)
@@ -308,7 +318,13 @@ class TemporalEngine:
     # ------------------------------------------------------------ signals and cancellations
 
     async def signal(
-        self, run: str, name: str, body: str, key: str | None = None, link: str = ""
+        self,
+        run: str,
+        name: str,
+        body: str,
+        key: str | None = None,
+        link: str = "",
+        connection: UserConnection | None = None,
     ) -> bool:
         """Store a signal, once for each *key*; return False if the run has ended without it."""
         if _state_of(await self._connection.describe(run)) == "running":

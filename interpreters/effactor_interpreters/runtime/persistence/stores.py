@@ -9,7 +9,7 @@ from typing_extensions import override
 
 from effactor._arguments import check_type
 from effactor_interpreters.runtime.state.parts import Part
-from effactor_interpreters.storage.urls import is_url
+from effactor_interpreters.storage.urls import is_url, plain_address
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
@@ -66,6 +66,7 @@ class Stores(Part):
         """Open a file or a database of Postgres once, so that its actors and runs share it."""
         from effactor_interpreters.storage import postgres
 
+        path = plain_address(path)
         if not is_url(path):
             return self._file(where, path, argument)
         url = str(path)

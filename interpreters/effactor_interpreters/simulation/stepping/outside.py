@@ -172,6 +172,12 @@ class SimulatedDatabase(SqliteDatabase):
         super().__init__(path)
         self.is_server: bool = "://" in path
         self._used = used  # tells the strategies that the order of transactions matters
+        # Not from the seed: records of `@transaction` in a real database outlive this simulation.
+        [self._identity] = self._connected().execute("SELECT hex(randomblob(16))").fetchone()
+
+    @override
+    async def identity(self) -> str:
+        return str(self._identity)
 
     @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:

@@ -193,6 +193,8 @@ class ValueWriter:
         cls = class_of(value)
         if issubclass(cls, Enum):
             return {self._key_of(cls): self.write(member_name(value))}
+        if is_mapped(cls):
+            raise RefusedPart(why_not_mapped(cls))
         layout = layout_of(cls)
         if layout is not None:
             if issubclass(cls, BaseException):
@@ -213,6 +215,19 @@ class ValueWriter:
             where = f"{cls.__qualname__} is not found in {cls.__module__}"
             raise RefusedPart(f"{where}; define it at top level")
         return f"${name}"
+
+
+def is_mapped(cls: type[Any]) -> bool:
+    """Tell whether SQLAlchemy maps a class to a table. It may be a dataclass, too."""
+    return "_sa_class_manager" in vars(cls)
+
+
+def why_not_mapped(cls: type[Any]) -> str:
+    """Say that ORM objects cannot be stored, and what to do."""
+    return (
+        f"{cls.__name__} is mapped by SQLAlchemy, so its objects belong to a session; use the "
+        "primary key, or copy the fields that you need into a plain dataclass"
+    )
 
 
 def why_no_value(cls: type[Any]) -> str:

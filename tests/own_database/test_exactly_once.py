@@ -1,0 +1,388 @@
+"""The changes of a `@transaction` are committed once, whatever repeats its step."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from contextvars import Context, copy_context
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from faulty_network import FaultyNetwork
+from lives import as_main, life, process
+from own_database.banks import POSTGRES, SQLITE, Bank, Gate, add, on_one, on_postgres, opened
+from postgres_node import PASSWORD, USER
+from sqlalchemy import event, text
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import Session
+from waiting import until
+
+from effactor import (
+    Do,
+    fail,
+    free_call,
+    free_signal,
+    gather,
+    program,
+    pure,
+    race,
+    recurs,
+    run_free,
+)
+from effactor.errors import RunStuck
+from effactor.programs import Again
+from effactor.sqlalchemy import _attempts, prune_transactions
+from effactor_interpreters.durable.performer import Performer
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from postgres_node import PostgresNode
+
+    from effactor import Program
+
+
+async def crash_after_first_step(body: Program[Any, Any], journal: object) -> None:
+    """End a process when a step has returned, before the journal has its result."""
+    has_returned = asyncio.Event()
+    perform = Performer.perform
+
+    async def perform_and_hang(*args: Any) -> None:
+        await perform(*args)
+        has_returned.set()
+        await asyncio.Event().wait()
+
+    main = as_main(body)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Performer, "perform", perform_and_hang)
+        async with process(main, path=journal) as durable:
+            await durable.start(main(), id="r")
+            await until(has_returned.is_set)
+
+
+def until_signal(step: Program[Any, Any]) -> Program[Any, Any]:
+    """Interrupt a step as a timeout does, at a moment that the test chooses."""
+    return race(step, free_signal("late").then(pure("late"))).bind(
+        lambda result: fail("late") if result == "late" else pure(result)
+    )
+
+
+async def test_a_step_that_is_repeated_after_a_crash_returns_its_first_result(
+    bank: Bank, journal: Path
+) -> None:
+    calls: list[int] = []
+
+    def deposit(session: Session) -> object:
+        calls.append(add(session))
+        return Decimal(calls[-1]), {b"\0": "\0"}
+
+    step = bank.transaction(deposit)
+    twice = gather([step(), step()], concurrency=1)
+    await crash_after_first_step(twice, journal)
+    results = await life(twice, path=journal)
+    assert results == [(Decimal(1), {b"\0": "\0"}), (Decimal(2), {b"\0": "\0"})]
+    assert calls == [1, 2]
+    assert await bank.cents() == 2
+
+
+async def test_transactions_inside_of_one_step_have_a_record_each(
+    bank: Bank, journal: Path
+) -> None:
+    deposit = bank.transaction(add)
+
+    async def deposit_twice() -> list[int]:
+        return [await run_free(deposit(1)), await run_free(deposit(1))]
+
+    await crash_after_first_step(free_call(deposit_twice), journal)
+    assert await life(free_call(deposit_twice), path=journal) == [1, 2]
+    assert await bank.cents() == 2
+
+
+async def test_a_retry_finds_the_commit_of_an_interrupted_attempt(
+    bank: Bank, journal: Path
+) -> None:
+    gate = Gate()
+
+    def deposit(session: Session) -> int:
+        event.listen(session, "after_commit", gate.wait)
+        return add(session)
+
+    main = as_main(until_signal(bank.transaction(deposit)()).retry(recurs(1)))
+    async with process(main, path=journal) as durable:
+        await durable.start(main(), id="r")
+        await until(gate.is_reached.is_set)
+        await durable.signal("r", "late")
+        assert await durable.result("r") == 1
+        gate.is_open.set()
+        assert await bank.cents() == 1
+
+
+@pytest.mark.parametrize("is_retried", [False, True])
+async def test_an_interrupted_attempt_does_not_commit_later(
+    bank: Bank, journal: Path, is_retried: bool
+) -> None:
+    gate = Gate()
+
+    def deposit(session: Session) -> int:
+        cents = add(session, 1 if gate.is_reached.is_set() else 100)
+        try:
+            gate.wait()
+        except asyncio.CancelledError:
+            pass  # which must not help
+        return cents
+
+    attempt = until_signal(bank.transaction(deposit)())
+    has_failed = asyncio.Event()
+    main = as_main(
+        attempt.lash(lambda late: free_call(has_failed.set).then(fail(late)))
+        .retry(recurs(int(is_retried)))
+        .lash(pure)
+    )
+    async with process(main, path=journal) as durable:
+        await durable.start(main(), id="r")
+        await until(gate.is_reached.is_set)
+        await durable.signal("r", "late")
+        await until(has_failed.is_set)
+        gate.is_open.set()
+        assert await durable.result("r") == (1 if is_retried else "late")
+        assert await bank.cents() == int(is_retried)
+
+
+async def test_an_exception_rolls_back_and_resume_commits_once(bank: Bank, journal: Path) -> None:
+    bugs = [KeyError("a bug")]
+
+    def deposit(session: Session) -> int:
+        cents = add(session)
+        if bugs:
+            raise bugs.pop()
+        return cents
+
+    main = as_main(bank.transaction(deposit)())
+    async with process(main, path=journal) as durable:
+        with pytest.raises(RunStuck, match="a bug"):
+            await durable.run(main(), id="r")
+        assert await bank.cents() == 0
+        await durable.resume("r")
+        assert await durable.result("r") == 1
+    assert await bank.cents() == 1
+
+
+async def test_a_paused_attempt_neither_commits_twice_nor_stops_its_successor(
+    bank: Bank, journal: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_attempts, "TAKEOVER_TIME", 0)
+    gate = Gate()
+    contexts: list[Context] = []
+
+    def deposit(session: Session) -> int:
+        contexts.append(copy_context())
+        cents = add(session)
+        gate.wait()
+        return cents
+
+    decorated = bank.transaction(deposit)
+    step = vars(decorated)["__effactor_step__"]
+    main = as_main(decorated())
+    async with process(main, path=journal) as durable:
+        await durable.start(main(), id="r")
+        await until(gate.is_reached.is_set)
+        # As in another replica: the same step, while the first attempt knows of nothing.
+        repetition = step() if bank.is_async else asyncio.to_thread(step)
+        successor = asyncio.create_task(repetition, context=contexts[0])
+        if bank.url.startswith("postgresql"):  # SQLite has one writer, and cannot end it
+            await until(successor.done)
+        gate.is_open.set()
+        assert await successor == 1
+        assert await durable.result("r") == 1
+    assert await bank.cents() == 1
+
+
+@on_postgres
+async def test_a_lost_answer_to_the_commit_is_looked_up(bank: Bank, journal: Path) -> None:
+    network = FaultyNetwork(bank.url)
+    async with network.open() as url, opened(url) as remote:
+        commit = network.hold_answer("COMMIT\0")
+        commit.lose()
+        assert await life(remote.transaction(add)(), path=journal) == 1
+        assert commit.is_held.is_set()
+    assert await bank.cents() == 1
+
+
+@on_postgres
+async def test_without_a_durable_run_a_lost_answer_is_an_error(bank: Bank) -> None:
+    network = FaultyNetwork(bank.url)
+    async with network.open() as url, opened(url) as remote:
+        network.hold_answer("COMMIT\0").lose()
+        with pytest.raises(DBAPIError):
+            await run_free(remote.transaction(add)())
+    assert await bank.cents() == 1
+
+
+@on_postgres
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+async def test_a_serialization_failure_is_tried_again(
+    bank: Bank, journal: Path, level: str
+) -> None:
+    gate = Gate()
+
+    def read_and_write(session: Session) -> int:
+        session.scalar(text("SELECT cents FROM account"))
+        gate.wait()
+        return add(session)
+
+    async with opened(bank.url, isolation_level=level) as strict:
+        body = strict.transaction(read_and_write)()
+        crashing = asyncio.create_task(crash_after_first_step(body, journal))
+        await until(gate.is_reached.is_set)
+        await bank.commit(add)
+        gate.is_open.set()
+        await crashing
+        assert await life(body, path=journal) == 2
+    assert await bank.cents() == 2
+
+
+@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+async def test_unrelated_serializable_steps_do_not_conflict(bank: Bank, journal: Path) -> None:
+    all_have_claimed = threading.Barrier(4)
+    all_have_completed = threading.Barrier(4)
+    calls: list[None] = []
+
+    def nothing(session: Session) -> None:
+        calls.append(None)
+        if len(calls) <= 4:
+            all_have_claimed.wait(60)
+            event.listen(session, "before_commit", lambda _: all_have_completed.wait(60))
+
+    async with opened(bank.url, isolation_level="SERIALIZABLE") as strict:
+        await life(gather([strict.transaction(nothing)()] * 4), path=journal)
+    assert len(calls) == 4
+
+
+@pytest.mark.parametrize("url", POSTGRES[1:3], indirect=True)
+async def test_a_deadlock_is_tried_again_also_without_a_durable_run(bank: Bank) -> None:
+    gates = {1: Gate(), 2: Gate()}
+
+    def add_to_both(session: Session, first: int) -> None:
+        session.execute(text("SET LOCAL deadlock_timeout = '20ms'"))
+        add(session, 1, first)
+        gates[first].wait()
+        add(session, 1, 3 - first)
+
+    step = bank.transaction(add_to_both)
+    running = asyncio.ensure_future(run_free(gather([step(1), step(2)])))
+    await until(lambda: all(gate.is_reached.is_set() for gate in gates.values()))
+    for gate in gates.values():
+        gate.is_open.set()
+    await running
+    assert await bank.cents() == 4
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+async def test_a_commit_that_a_reader_of_sqlite_blocks_is_tried_again(
+    bank: Bank, journal: Path
+) -> None:
+    calls: list[int] = []
+
+    def deposit(session: Session) -> None:
+        calls.append(add(session))
+
+    async with opened(f"{bank.url}?timeout=0") as impatient:
+        with Session(Bank(bank.url.replace("aiosqlite", "pysqlite")).engine) as reader:
+            reader.execute(text("BEGIN"))
+            reader.execute(text("SELECT * FROM account")).all()
+            step = impatient.transaction(deposit)
+            running = asyncio.create_task(life(step(), path=journal))
+            await until(lambda: len(calls) > 1 or running.done())
+        reader.get_bind().engine.dispose()
+        await running
+    assert set(calls) == {1}
+    assert await bank.cents() == 1
+
+
+@on_postgres
+async def test_conflicts_are_not_tried_for_ever(
+    bank: Bank, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_attempts, "RETRY_TIME", 0.01)
+
+    def conflict(session: Session) -> None:
+        session.execute(text("DO 'BEGIN RAISE serialization_failure; END'"))
+
+    with pytest.raises(DBAPIError, match="serialization_failure"):
+        await run_free(bank.transaction(conflict)())
+
+
+async def test_concurrent_first_steps_create_the_table_once(bank: Bank, journal: Path) -> None:
+    results = await life(gather([bank.transaction(add)()] * 8), path=journal)
+    assert sorted(results) == list(range(1, 9))
+
+
+@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+async def test_a_role_that_may_not_create_the_schema_gets_the_statement(
+    bank: Bank, journal: Path, postgres_server: PostgresNode
+) -> None:
+    admin = postgres_server.url_of("bank")
+    role = f"CREATE USER teller PASSWORD '{PASSWORD}'; GRANT ALL ON account TO teller"
+    postgres_server.sql(role, admin)
+    async with opened(bank.url.replace(USER, "teller")) as limited:
+        main = as_main(limited.transaction(add)())
+        async with process(main, path=journal) as durable:
+            statement = 'CREATE SCHEMA "effactor" AUTHORIZATION teller'
+            with pytest.raises(RunStuck, match=f"an administrator must run: {statement}"):
+                await durable.run(main(), id="r")
+            postgres_server.sql(statement, admin)
+            await durable.resume("r")
+            assert await durable.result("r") == 1
+
+
+# ---------------------------------------------------------------- old records
+
+
+@on_one
+async def test_an_id_that_is_used_again_finds_no_old_record(bank: Bank, journal: Path) -> None:
+    main = as_main(bank.transaction(add)())
+    async with process(main, path=journal) as durable:
+        assert await durable.run(main(), id="r") == 1
+        assert await durable.prune(0) == 1
+        assert await durable.run(main(), id="r") == 2
+
+
+@on_one
+async def test_a_new_journal_finds_no_old_record_even_with_the_same_keys(
+    bank: Bank, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("effactor_interpreters.live.world.LiveWorld.identity", lambda _: "0" * 32)
+    assert await life(bank.transaction(add)(), path=tmp_path / "old.db") == 1
+    assert await life(bank.transaction(add)(), path=tmp_path / "new.db") == 2
+
+
+async def test_pruning_keeps_the_records_that_a_run_may_need(
+    bank: Bank, journal: Path, tmp_path: Path
+) -> None:
+    deposit = bank.transaction(add)
+
+    @program
+    def rounds(left: int, *, waits: bool) -> Do[Any]:
+        yield from deposit()
+        if left > 1:
+            return Again(rounds(left - 1, waits=waits))
+        return (yield from free_signal("go")) if waits else None
+
+    await crash_after_first_step(deposit(), tmp_path / "of another service.db")
+    async with process(rounds, path=journal) as durable:
+        await durable.run(rounds(1, waits=False), id="pruned")
+        await durable.prune(0)
+        await durable.run(rounds(1, waits=False), id="ended")
+        await durable.start(rounds(2, waits=True), id="waits")
+        await until(lambda: _waits_for_signal(durable))
+        assert await prune_transactions(durable, bank.sessions, 3600) == 0
+        assert await prune_transactions(durable, bank.sessions, 0) == 3
+        await durable.signal("waits", "go")
+        await durable.result("waits")
+        assert await prune_transactions(durable, bank.sessions, 0) == 1
+    assert await life(deposit(), path=tmp_path / "of another service.db") == 1
+
+
+async def _waits_for_signal(durable: Any) -> bool:
+    return "signal 'go'" in (await durable.status("waits")).waits

@@ -1,0 +1,164 @@
+"""Runs in the user's database: SQLAlchemy's URLs and sessions, Alembic, and a pooler."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lives import as_main, life, outsider, process
+from own_database.banks import POSTGRES, SQLITE, Bank, Base, add, on_postgres, on_sqlite, opened
+from pgbouncer_node import behind_pgbouncer
+from sqlalchemy import make_url, text
+from sqlalchemy.orm import scoped_session
+
+from effactor import Do, free_signal, program
+from effactor.cli._run_databases import request_of
+from effactor_interpreters.storage.urls import plain_address
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from postgres_node import PostgresNode
+
+
+@program
+def waiting() -> Do[object]:
+    return (yield from free_signal("go"))
+
+
+async def done(result: Any) -> Any:
+    """Use the sync and the async classes of SQLAlchemy alike."""
+    return await result if inspect.isawaitable(result) else result
+
+
+@pytest.mark.parametrize(
+    ("given", "plain"),
+    [
+        ("postgresql+psycopg2://ada:a%40b@db/shop", "postgresql://ada:a%40b@db/shop"),
+        (make_url("postgresql+asyncpg://ada:a%40b@db/shop"), "postgresql://ada:a%40b@db/shop"),
+        ("postgresql+asyncpg://db/shop?ssl=require", "postgresql://db/shop?sslmode=require"),
+        ("postgresql://db/a?connect_timeout=5&schema=b", "postgresql://db/a?schema=b"),
+        (
+            "postgresql+asyncpg://db/a?prepared_statement_cache_size=0",
+            "postgresql://db/a?prepared_statements=off",
+        ),
+        ("sqlite:///runs.db", "runs.db"),
+        ("sqlite+aiosqlite:////data/runs.db?timeout=5", "/data/runs.db"),
+        ("sqlite://", ""),
+        ("runs.db", "runs.db"),
+    ],
+)
+def test_a_url_of_sqlalchemy_is_understood(given: object, plain: str) -> None:
+    assert plain_address(given) == plain
+
+
+@pytest.mark.parametrize("url", [POSTGRES[2], SQLITE[1]], indirect=True)
+def test_durable_and_the_command_take_a_url_of_sqlalchemy(url: str) -> None:
+    async def start() -> None:
+        async with outsider(waiting, path=make_url(url)) as durable:
+            await durable.start(waiting(), id="r")
+
+    asyncio.run(start())
+    [status] = request_of(url, lambda stored: stored.durable.runs())
+    assert status.id == "r"
+
+
+@on_postgres
+@pytest.mark.parametrize("kind", ["session", "connection"])
+async def test_a_start_and_a_signal_count_only_if_the_transaction_commits(
+    bank: Bank, kind: str
+) -> None:
+    connection = bank.sessions() if kind == "session" else await done(bank.engine.connect())
+    async with process(waiting, path=bank.url) as durable:
+        await durable.start(waiting(), id="undone", connection=connection)
+        await done(connection.rollback())
+
+        await done(connection.execute(text("SET LOCAL search_path = pg_catalog")))
+        await durable.start(waiting(), id="r", connection=connection)
+        with pytest.raises(LookupError, match="has no run"):
+            await durable.signal("undone", "go", connection=connection)
+        assert await done(connection.scalar(text("SHOW search_path"))) == "pg_catalog"
+        assert await durable.runs() == []
+        await done(connection.commit())
+
+        await durable.signal("r", "go", "undone", key="event", connection=connection)
+        await done(connection.rollback())
+        await durable.signal("r", "go", "100%: $1", key="event", connection=connection)
+        await done(connection.commit())
+        assert await durable.result("r") == "100%: $1"
+    await done(connection.close())
+
+
+@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+async def test_a_scoped_session_is_that_of_the_caller(bank: Bank) -> None:
+    session = scoped_session(bank.sessions)
+    async with outsider(waiting, path=bank.url) as durable:
+        await durable.start(waiting(), id="r", connection=session)
+        session.commit()
+        session.remove()
+        assert len(await durable.runs()) == 1
+
+
+@on_postgres
+async def test_a_session_that_cannot_commit_with_the_run_is_refused(
+    bank: Bank, postgres_server: PostgresNode
+) -> None:
+    async with (
+        outsider(waiting, path=bank.url) as durable,
+        opened(bank.url, isolation_level="AUTOCOMMIT") as careless,
+        opened(bank.url.replace("/bank", "/postgres")) as elsewhere,
+        opened("sqlite+aiosqlite://") as on_file,
+    ):
+        for other, words in (
+            (careless, "AUTOCOMMIT"),
+            (elsewhere, "does not lead to the tables"),
+            (on_file, "leads to sqlite"),
+        ):
+            session = other.sessions()
+            with pytest.raises(ValueError, match=words):
+                await durable.start(waiting(), id="r", connection=session)
+            await done(session.close())
+        with pytest.raises(TypeError, match=r"got \w*Engine"):
+            await durable.start(waiting(), id="r", connection=bank.engine)
+        assert await durable.runs() == []
+
+
+def proposals_of_alembic(session: Any, **options: object) -> list[Any]:
+    context = import_module("alembic.migration").MigrationContext
+    compare = import_module("alembic.autogenerate").compare_metadata
+    return list(compare(context.configure(session.connection(), opts=options), Base.metadata))
+
+
+@pytest.mark.parametrize("url", POSTGRES[1:3], indirect=True)
+async def test_alembic_proposes_nothing_on_postgres(bank: Bank) -> None:
+    await life(bank.transaction(add)(), path=bank.url)
+    assert await bank.commit(proposals_of_alembic) == []
+
+
+@pytest.mark.process
+@on_sqlite
+async def test_alembic_needs_the_filter_of_the_guide_on_sqlite(bank: Bank, journal: Path) -> None:
+    def include_name(name: str, kind: str, _parents: object) -> bool:
+        return not (kind == "table" and name.startswith("effactor_"))
+
+    await life(bank.transaction(add)(), path=journal)
+    assert len(await bank.commit(proposals_of_alembic)) == 1
+    assert await bank.commit(lambda each: proposals_of_alembic(each, include_name=include_name)) == []
+
+
+@pytest.mark.parametrize("url", POSTGRES[1:2], indirect=True)
+async def test_all_works_behind_pgbouncer(
+    bank: Bank, postgres_server: PostgresNode, tmp_path: Path
+) -> None:
+    with behind_pgbouncer(postgres_server, bank.url, tmp_path) as pooled:
+        async with opened(pooled.partition("?")[0]) as remote:
+            main = as_main(free_signal("go").then(remote.transaction(add)()))
+            async with process(main, path=f"{pooled}&schema=pooled") as durable:
+                with remote.sessions.begin() as session:
+                    await durable.start(main(), id="r", connection=session)
+                    await durable.signal("r", "go", connection=session)
+                assert await durable.result("r") == 1
+    assert await bank.value("SELECT count(*) FROM pooled.effactor_transactions") == 1
