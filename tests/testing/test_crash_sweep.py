@@ -254,7 +254,6 @@ def test_a_dead_process_does_nothing_more() -> None:
 
     def check() -> None:
         seen.add(tuple(log))
-        log.clear()  # so no run may go without its check
 
     @program
     def main(by_actor: bool) -> Do[None, Any]:
@@ -265,10 +264,9 @@ def test_a_dead_process_does_nothing_more() -> None:
 
     whole = ("begin", "end", "finally")
     for by_actor in (False, True):
-        assert crash_sweep(main(by_actor), check, on_start=start, cancel=False)
+        assert crash_sweep(main(by_actor), check, setup=log.clear, on_start=start, cancel=False)
         assert seen == {whole, ("begin", *whole), (*whole, *whole)}
         seen.clear()
-        log.clear()
 
 
 def test_a_step_of_a_dead_process_does_not_continue_after_the_check() -> None:

@@ -26,7 +26,7 @@ from effactor import (
 from effactor.errors import BadToken, RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import Again, Interrupted, free_patched
-from effactor_interpreters.testing.crash_sweep.crash_and_restart import Execution
+from effactor_interpreters.testing.crash_sweep.execution import Execution
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -69,9 +69,9 @@ def test_the_search_lets_a_signal_come_at_both_ends_of_a_downtime(
     tokens: list[str] = []
     run = Execution.run
 
-    def noting(self: Execution) -> None:
-        tokens.append(self.token())
-        run(self)
+    def noting(self: Execution) -> object:
+        tokens.append(self.trial.token())
+        return run(self)
 
     monkeypatch.setattr(Execution, "run", noting)
     crash_sweep(approval(), signals={"approved": 1}, max_downtime=3601, cancel=False)

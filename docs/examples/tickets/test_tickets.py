@@ -35,16 +35,16 @@ FAULTS = Faults(2, reset=True, refuse=True)
 async def serving(app: FastAPI, port: int) -> AsyncGenerator[httpx.AsyncClient]:
     """Run uvicorn, and return a client of it. In the simulator, the network is in memory."""
     server = uvicorn.Server(uvicorn.Config(app, port=port, log_config=None))
-    server.config.load()
-    server.lifespan = server.config.lifespan_class(server.config)
-    # `serve` would wake up ten times in each virtual second.
-    await server.startup()
+    serve = asyncio.create_task(server.serve())
+    while not server.started:  # noqa: ASYNC110 - uvicorn has no event for this
+        await asyncio.sleep(0.01)
     url = f"http://127.0.0.1:{port}"
     try:
         async with httpx.AsyncClient(base_url=url, verify=TLS, timeout=30) as client:
             yield client
     finally:
-        await server.shutdown()
+        server.should_exit = True
+        await serve
 
 
 async def order(client: httpx.AsyncClient, name: str, card: str) -> int:

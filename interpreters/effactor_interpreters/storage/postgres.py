@@ -306,7 +306,9 @@ class PostgresDatabase:
             may_share=is_urgent,
         )
 
-    async def write_within(self, connection: UserConnection, transaction: Transaction[A]) -> A:
+    async def write_within(
+        self, connection: UserConnection, make: Callable[[], Transaction[A]]
+    ) -> A:
         """Run a transaction on a user's connection, as a part of the one that is open there.
 
         Raises:
@@ -315,15 +317,10 @@ class PostgresDatabase:
         """
         if self._identity is None:
             await self._check_tables()
-        checked = self._in_these_tables(transaction)
+        checked = self._in_these_tables(make())
         if isinstance(connection, OfSqlAlchemy):
             return await connection.run(self.schema, checked)
-        driver = connection.connection
-        if not driver.is_in_transaction():
-            raise ValueError(
-                'connection has no open transaction; use it inside of "async with '
-                'connection.transaction()"'
-            )
+        driver = connection.in_transaction()
         try:
             async with driver.transaction():
                 return await _run(driver, self.schema, checked)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast, final
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, cast, final, runtime_checkable
 
 from effactor_interpreters.storage.postgres_schema import in_schema
 
@@ -62,6 +62,15 @@ class OfAsyncpg:
     def __init__(self, connection: AsyncpgConnection) -> None:
         self.connection: AsyncpgConnection = connection
 
+    def in_transaction(self) -> AsyncpgConnection:
+        """Return it; raise `ValueError` if a later rollback would undo nothing."""
+        if not self.connection.is_in_transaction():
+            raise ValueError(
+                'connection has no open transaction; use it inside of "async with '
+                'connection.transaction()"'
+            )
+        return self.connection
+
     async def driver_connection(self) -> object:
         """Return it as it is."""
         return self.connection
@@ -103,6 +112,17 @@ class OfSqlAlchemy:
 
 
 UserConnection: TypeAlias = OfAsyncpg | OfSqlAlchemy
+
+
+@runtime_checkable
+class TakesConnections(Protocol):
+    """A database that is Postgres, or stands for it in a simulation."""
+
+    async def write_within(
+        self, connection: UserConnection, make: Callable[[], Transaction[A]]
+    ) -> A:
+        """Run a transaction as a part of the one that is open on a user's connection."""
+        ...
 
 
 def _run(connection: Connection, schema: str, transaction: Transaction[A]) -> A:

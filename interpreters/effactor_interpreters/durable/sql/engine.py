@@ -34,6 +34,7 @@ from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.user_connections import TakesConnections
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
@@ -303,9 +304,9 @@ class SqlEngine:
         if not self._has_checked_service:  # this process has not entered, so others perform the run
             check = partial(service_name.check, self._service, self.database.path)
             self._has_checked_service = await self.database.read(check)
-        if connection is not None and isinstance(self.database, PostgresDatabase):
+        if connection is not None and isinstance(self.database, TakesConnections):
             # It does not wake an old run: the caller's transaction would keep that locked.
-            create = commands.create(run, call, self.now())
+            create = partial(commands.create, run, call, self.now())
             return (await self.database.write_within(connection, create)).run
         context = self._context.copy()
         for variable, value in self._environment.system.carrier.capture().items():
@@ -380,10 +381,10 @@ class SqlEngine:
     ) -> bool:
         """Store a signal; return False if the run has ended without it."""
         item = NewItem(run, "signal", name, body, link)
-        if connection is not None and isinstance(self.database, PostgresDatabase):
+        if connection is not None and isinstance(self.database, TakesConnections):
             # No hint can follow the caller's commit, so the next poll finds the signal.
             with self._naming_unknown_runs():
-                deliver = inbox.deliver(item, key, self.now())
+                deliver = partial(inbox.deliver, item, key, self.now())
                 return (await self.database.write_within(connection, deliver)).is_stored
         return await self._send(item, key)
 

@@ -175,6 +175,8 @@ class _StepMaker:
             entry = entries.get(record.step) or ObservedEntry()
             self._time = record.time
             self._has_waited = True
+            if entry.names is not None:
+                self._names = entry.names
             if record.kind in _DRAWN and record.step not in noise:
                 self._add_record(record, entry)
             if record.step in late:

@@ -93,12 +93,14 @@ class ObservedEntry:
     """What is known about an entry of a run's record.
 
     Attributes:
+        names: The names for people, which differ between the processes of a crash sweep.
         value: Its subject at that time.
         line: Where the user's code has caused it.
         changes: What has changed in the actor that has handled it.
         uses: What has happened between it and the next entry.
     """
 
+    names: dict[str, str] | None = None
     value: ValueSnapshot | None = None
     line: SourceLine | None = None
     changes: list[ValueChange] = field(default_factory=list[ValueChange])
@@ -221,7 +223,7 @@ class StepObserver(Accesses):
             # The body of a durable program only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
             _, line = self._built.get(id(built), (None, None))
-        self._latest = ObservedEntry(self._copy(subject), line)
+        self._latest = ObservedEntry(world.participants.clients.names, self._copy(subject), line)
         self.entries[len(world.record.entries) + 1] = self._latest
         if given["kind"] in _CAUSES_CHANGES:
             self._end_turn()

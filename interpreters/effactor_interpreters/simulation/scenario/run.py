@@ -287,7 +287,7 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
     run.hits = simulation.hits
     if error is not None:
         with suppress(AttributeError):  # of a frozen dataclass
-            for remark in (*_about_refused(run.refused), *world.connections.remarks()):
+            for remark in server_setup.remarks(world):
                 error.add_note(remark)
     _warn_of_discards(watcher)
     return run
@@ -306,17 +306,6 @@ def _warn_of_discards(watcher: DiscardWatcher) -> None:
             'that is never run: write "yield from" before it'
         )
         warnings.warn_explicit(text, RuntimeWarning, discard.file, discard.line)
-
-
-def _about_refused(addresses: Sequence[str]) -> list[str]:
-    if not addresses:
-        return []
-    remark = (
-        f"Nothing in the simulation listened at {', '.join(addresses)}, and no packet leaves it: "
-        "name a real Postgres or Redis in servers=[url], or start a server inside of the test, as "
-        "with asyncio.start_server(handler, host, port)."
-    )
-    return [remark]
 
 
 def sampled(chooser: Chooser, conditions: Conditions, seed: str) -> Chooser:

@@ -18,7 +18,11 @@ from typing import TYPE_CHECKING, Final
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
 from effactor_interpreters.simulation.drivers.pools import with_own_pools
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, outside_simulation
-from effactor_interpreters.simulation.servers.postgres import PostgresServer, PostgresWatcher
+from effactor_interpreters.simulation.servers.postgres import (
+    PostgresServer,
+    PostgresWatcher,
+    PostgresWatchers,
+)
 from effactor_interpreters.simulation.servers.redis import RedisServer, RedisWatcher
 
 if TYPE_CHECKING:
@@ -105,14 +109,31 @@ def listen(world: SimulatedWorld) -> None:
     """Let the addresses of the servers lead to them, in the network of a run that begins."""
     servers: dict[ServerAddress, RealServer[ServerLink]] = {}
     for url in world.conditions.servers.urls:
+        watcher = next(_watchers[each] for each in _watchers if _is_same_database(url, each))
+        if isinstance(watcher, PostgresWatcher):
+            world.connections.state(PostgresWatchers).watchers.append(watcher)
         if url.endpoint not in servers:
-            servers[url.endpoint] = _server_for(world.connections, url)
+            servers[url.endpoint] = _server_for(world.connections, url, watcher)
         for address in _resolved(url.address):
             world.loop().open_network().outside[address] = servers[url.endpoint].connect
 
 
-def _server_for(connections: OpenConnections, url: ServerUrl) -> RealServer[ServerLink]:
-    watcher = next(_watchers[each] for each in _watchers if _is_same_database(url, each))
+def remarks(world: SimulatedWorld) -> list[str]:
+    """Say what the report of a failed run should add about its servers."""
+    network = world.loop().network
+    if network is None or not network.refused:
+        return world.connections.remarks()
+    remark = (
+        f"Nothing in the simulation listened at {', '.join(network.refused)}, and no packet leaves "
+        "it: name a real Postgres or Redis in servers=[url], or start a server inside of the test, "
+        "as with asyncio.start_server(handler, host, port)."
+    )
+    return [remark, *world.connections.remarks()]
+
+
+def _server_for(
+    connections: OpenConnections, url: ServerUrl, watcher: PostgresWatcher | RedisWatcher
+) -> RealServer[ServerLink]:
     if isinstance(watcher, PostgresWatcher):
         return PostgresServer(connections, url, watcher)
     return RedisServer(connections, url, watcher)

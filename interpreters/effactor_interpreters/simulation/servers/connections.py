@@ -48,6 +48,7 @@ class OpenConnections:
         requests: How many the clients have sent.
         has_lasting_data: Whether the run has used a database that outlives it.
         before_step: What to call before each step.
+        after_transaction: What to call when a request to Postgres has left no transaction open.
         at_kill: What to call with a replica that is killed, to close its connections.
         before_end: What to call before the tasks that are left are ended.
         after_end: What to call after that, to close the real connections.
@@ -73,6 +74,7 @@ class OpenConnections:
         self.step_within_step = step_within_step
         self.requests: int = 0
         self.has_lasting_data: bool = False
+        self.after_transaction: list[Callable[[], None]] = []
         self.at_kill: list[Callable[[System], None]] = []
         self.before_step: list[Callable[[], None]] = []
         self.before_end: list[Callable[[], None]] = []

@@ -49,7 +49,7 @@ from effactor_interpreters.simulation.servers.sql_text import is_routine, short_
 from effactor_interpreters.simulation.world.commits import may_commit
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
@@ -59,6 +59,9 @@ T = TypeVar("T")
 
 _SEARCH_LOCK: Final = int.from_bytes(b"effactor")
 """The key of the advisory lock by which a search says that it uses a database."""
+
+CHANNEL: Final = "effactor_simulation"
+"""That of the notifications by which a watcher learns of commits."""
 
 _BLOCKERS: Final = """
 SELECT pid, pg_blocking_pids(pid) || pg_safe_snapshot_blocking_pids(pid)
@@ -79,6 +82,7 @@ class PostgresWatcher:
     """A connection of our own, for a whole campaign. Use it only outside of the simulation.
 
     Attributes:
+        database: The name of its database.
         defaults: By table, the expressions of its columns' defaults.
     """
 
@@ -87,6 +91,8 @@ class PostgresWatcher:
         self._url = url
         self._loop = asyncio.SelectorEventLoop()
         self._connection: Any = None  # asyncpg has no types
+        self._notifications: list[str] | None = None  # None until it listens
+        self.database: str = ""
         self.defaults: dict[str, str] = {}
 
     def open(self) -> None:
@@ -115,11 +121,26 @@ class PostgresWatcher:
             )
         if not self._value("SELECT pg_try_advisory_lock($1)", _SEARCH_LOCK):
             raise BlockingIOError
+        self.database = str(self._value("SELECT current_database()"))
         self.defaults = dict(self._run(self._connection.fetch(_DEFAULTS)))
 
     def blockers(self, pids: Sequence[int]) -> dict[int, list[int]]:
         """Return for each of these processes the processes that it waits for."""
         return dict(self._run(self._connection.fetch(_BLOCKERS, pids)))
+
+    def take_notifications(self) -> list[str]:
+        """Return the payloads that were committed on `CHANNEL` since the last call."""
+        if self._notifications is None:
+            self._notifications = []
+            self._run(self._connection.add_listener(CHANNEL, self._notified))
+        self._value("SELECT 1")  # the server sends them before its reply
+        taken = self._notifications
+        self._notifications = []
+        return taken
+
+    def _notified(self, _connection: object, _pid: int, _channel: str, payload: str) -> None:
+        assert self._notifications is not None
+        self._notifications.append(payload)
 
     def close(self) -> None:
         """Release the database: the next campaign may begin before the server notices our end."""
@@ -142,6 +163,16 @@ class PostgresWatcher:
                 return self._loop.run_until_complete(call)
             except (self._asyncpg.PostgresError, self._asyncpg.InterfaceError) as error:
                 raise ConnectionError(str(error)) from None
+
+
+class PostgresWatchers:
+    """Those of the databases that one run may reach."""
+
+    def __init__(self, _connections: OpenConnections) -> None:
+        self.watchers: list[PostgresWatcher] = []
+
+    def end(self) -> None:
+        """Leave them open: they last for the campaign."""
 
 
 class PostgresLink(ServerLink):
@@ -389,6 +420,17 @@ class PostgresServer(RealServer[PostgresLink]):
             "two statements that Postgres executes at the same time"
         ] = None
         return PostgresLink(self, client, address)
+
+    @override
+    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
+        was_open = [link for link in self.links if link.is_in_transaction or link is acting]
+        super().step(acting, send)
+        if not all(link.is_in_transaction for link in was_open):
+            try:
+                for look in self.connections.after_transaction:
+                    look()
+            except OSError as error:
+                raise self.connections.lose(self.url, error) from error
 
     def check_sql(self, sql: str, place: str) -> None:
         """Note what in some SQL depends on the server's clock or random numbers."""

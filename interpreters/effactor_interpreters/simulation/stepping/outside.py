@@ -187,6 +187,17 @@ class SimulatedDatabase(SqliteDatabase):
         await asyncio.sleep(0)
         return result
 
+    def try_out(self, function: Callable[[Connection], A]) -> A:
+        """Call a function as `apply` does, and undo its changes."""
+
+        def undone(db: Connection) -> A:
+            db.execute("SAVEPOINT tried")
+            result = function(db)
+            db.execute("ROLLBACK TO tried")
+            return result
+
+        return self.apply(undone)
+
     @override
     async def close(self) -> None:
         """Stay open: a later system of the simulation reads what this one has stored."""

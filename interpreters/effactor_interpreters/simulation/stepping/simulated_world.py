@@ -85,6 +85,7 @@ from effactor_interpreters.simulation.stepping.outside import (
     SimulatedHost,
 )
 from effactor_interpreters.simulation.stepping.rounds import RoundCounter
+from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
 from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper
 from effactor_interpreters.simulation.stepping.wait_graph import cause_in
 from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
@@ -99,6 +100,7 @@ from effactor_interpreters.simulation.world.participants import (
 from effactor_interpreters.simulation.world.randomness import Randomness, current_randomness
 from effactor_interpreters.simulation.world.record import RunRecord, current_record
 from effactor_interpreters.simulation.world.scheduling import EventScheduler
+from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
     import asyncio
@@ -237,7 +239,11 @@ class SimulatedWorld:
         )
         has_reset = conditions.servers.reset is not None
         self.connections: OpenConnections = OpenConnections(
-            self.participants, self.record, self.scheduler, self._step_within_step, has_reset=has_reset
+            self.participants,
+            self.record,
+            self.scheduler,
+            self._step_within_step,
+            has_reset=has_reset,
         )
         self.outside: OutsideCalls = OutsideCalls(self.participants, self.record, self.footprints)
 
@@ -587,7 +593,9 @@ class SimulatedWorld:
     def database(self, path: str) -> SqliteDatabase:
         """Return the store of this path, which is in memory."""
         if path not in self.databases:
-            self.databases[path] = SimulatedDatabase(path, self.record.used)
+            is_postgres = path.startswith("postgres") and is_url(path)
+            kind = SimulatedPostgres if is_postgres else SimulatedDatabase
+            self.databases[path] = kind(path, self.record.used)
         return self.databases[path]
 
     def redis_clients(self, system: System) -> Part:

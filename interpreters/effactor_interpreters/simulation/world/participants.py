@@ -43,6 +43,11 @@ class Clients:
             # The id may have slashes itself, so the key is cut from its end.
             self.names[path] = DURABLE_RUN + key.rsplit("/", 2)[0]
 
+    def forget_steps(self) -> None:
+        """Let the next process use the same paths. Whoever has the old `names` keeps them."""
+        self.names = dict(self.names)
+        self.durable_steps.clear()
+
     def call(self, path: str, name: str) -> str:
         """Give a path a name for people; return it with its number."""
         function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`

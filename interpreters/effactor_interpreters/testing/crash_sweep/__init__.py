@@ -1,11 +1,10 @@
 """`crash_sweep`: crash, delay and cancel durable runs at each of their points, and check them.
 
-`sweep` is the public function. `crash_and_restart` runs one of the `trials` in simulated
-`processes`, whose `points` it counts. `audit` replays the journals that the trials have left.
-
-- For one program, `search` chooses the trials, and `program_execution` runs them.
-- For a client with several runs, `client_search` and `client_execution` do.
+`sweep` is the public function. `search` chooses the `trials`. `execution` runs one of them in its
+`world`, and counts the `points` of its processes. `audit` replays the journals that the trials have
+left.
 
 Belongs here: what only the sweep needs.
-Does not belong here: the simulator and `Durable`, which the sweep runs unchanged.
+Does not belong here: the simulator and `Durable`, which the sweep runs unchanged; how a process
+dies (that is in `simulation.faults.replicas`).
 """

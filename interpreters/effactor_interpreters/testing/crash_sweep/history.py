@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.held_exceptions import RunRaised
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep
-    from effactor_interpreters.testing.crash_sweep.processes import Process
+    from effactor_interpreters.testing.crash_sweep.world import SweptWorld
 
 _SHOWN_REPETITIONS: Final = 3
 
@@ -80,12 +80,12 @@ class TrialHistory:
         lost: The step whose answer was lost, or None.
     """
 
-    def __init__(self, lost_answer: int | None, draw_delay: Callable[[], float] = float) -> None:
+    def __init__(self, lost_answer: int | None, draw_delay: Callable[[], float]) -> None:
         """Begin a trial.
 
         Args:
             lost_answer: The index in `retried_answers` of the one to lose, if any.
-            draw_delay: Returns the seconds for which the next step waits; by default none.
+            draw_delay: Returns the seconds for which the next step waits.
         """
         self.retried_answers: list[str] = []
         self.lost: DurableStep | None = None
@@ -101,15 +101,15 @@ class TrialHistory:
         self._started: dict[str, list[DurableStep]] = {}  # in that generation
         self._unanswered: dict[str, list[DurableStep]] = {}  # at the latest crash
         self._repeated: list[RepeatedStep] = []
-        self._process: Process | None = None
+        self._world: SweptWorld | None = None
         self._environment: Environment | None = None
 
-    def begin_process(self, process: Process, environment: Environment) -> None:
+    def begin_process(self, world: SweptWorld, environment: Environment) -> None:
         """Learn of the next process, and of the journals that it finds."""
-        self._process = process
+        self._world = world
         self._environment = environment
         for run, steps in self._started.items():
-            answered = process.disk.answered_positions(run)
+            answered = world.disk.answered_positions(run)
             self._unanswered[run] = [step for step in steps if step.position not in answered]
 
     def _begin_generation(self, run: str) -> None:
@@ -136,12 +136,12 @@ class TrialHistory:
 
     async def before_step(self, run: str, step: DurableStep) -> None:
         """Delay a step, keep it, and put it into the trace."""
-        assert self._process is not None
+        assert self._world is not None
         delay = self._draw_delay()
         if delay:
             await asyncio.sleep(delay)
         text = step.text if run == RUN else f"run {quoted(run)}: {step.text}"
-        self._process.record.note("io", "/run", "/run", text)
+        self._world.record.note("io", "/run", "/run", text)
         if isinstance(step.operation, StartRun) and step.operation.is_awaited:
             self._parents[step.operation.id or default_id(step.key)] = run
         if isinstance(step.operation, EngineStep):

@@ -1,6 +1,6 @@
-"""`TrialSearch`: chooses the trials of one program. Each that has run suggests further ones.
+"""Choose the trials of a sweep. Each that has run suggests further ones.
 
-A trial without a crash lists the points that it passes. From them follow:
+A trial without a crash lists the points that it passes. For one program, from them follow:
 
 * a crash at each point, and from what the resumed run waits for, the downtimes;
 * the arrival of a withheld signal after each transaction;
@@ -10,20 +10,34 @@ A trial without a crash lists the points that it passes. From them follow:
 Three rules keep the number of trials proportional to the length of the run. A trial has at most one
 crash, one late signal and one cancellation. A point that several trials pass is used once. And the
 downtimes that no timer suggests are tried only in the first round of a loop.
+
+A client has several orders. An order is a seed: of the scheduler, and of the delays of the steps.
+The process dies at each point of each order. Each later crash is drawn from the transactions that
+the last process of such a trial has made. Answers are lost in the first order.
+
+Rejected: drawing the first crash, too. A race of three runs then showed in 1 of 300 trials.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from random import Random
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.testing.crash_sweep.trials import AFTER, LateSignal, Trial
+from effactor_interpreters.testing.crash_sweep.trials import (
+    AFTER,
+    BEFORE,
+    LateSignal,
+    PlannedCrash,
+    RunMoment,
+    Trial,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.testing.crash_sweep.program_execution import (
-        ProgramExecution,
+    from effactor_interpreters.testing.crash_sweep.execution import (
+        Execution,
         Resumption,
     )
     from effactor_interpreters.testing.crash_sweep.trials import Point
@@ -33,13 +47,13 @@ _HOUR: Final = 60 * _MINUTE
 _DAY: Final = 24 * _HOUR
 # A simulation begins at midnight. So a run resumes in the next minute, in the afternoon, and late
 # in the evening of another day, month and year.
-DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
+_DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
 _MAX_TIMERS: Final = 3  # that get a downtime of their own, besides the last one
 
 
 @final
-class TrialSearch:
-    """The trials that are still to run."""
+class ProgramSearch:
+    """The trials of one program that are still to run."""
 
     def __init__(self, seed: int, late_signals: int, max_downtime: float) -> None:
         """*late_signals* is the number of signals, or 0 if none may be late."""
@@ -64,13 +78,14 @@ class TrialSearch:
         self._kinds.clear()
         return self.without_cancellation()
 
-    def learn(self, execution: ProgramExecution) -> None:
+    def learn(self, execution: Execution) -> None:
         """Add the trials that follow from one that has passed."""
         trial = execution.trial
         if trial.lost is not None:
             return
-        if trial.crash is not None:
-            is_first_restart = not trial.downtime and _arrival_of(trial) not in {"down", "restart"}
+        if trial.crashes:
+            is_at_once = not trial.crashes[0].downtime
+            is_first_restart = is_at_once and _arrival_of(trial) not in {"down", "restart"}
             if is_first_restart and execution.resumption is not None:
                 self._add_downtimes(trial, execution.resumption)
         elif trial.cancel is not None:
@@ -104,7 +119,7 @@ class TrialSearch:
                 self._add_crash(trial, point)
 
     def _add_crash(self, trial: Trial, point: Point) -> None:
-        crash = trial._replace(crash=point.moment)
+        crash = trial._replace(crashes=(PlannedCrash(point.moment),))
         self._trials.append(crash)
         if point.kind not in self._kinds:
             self._kinds.add(point.kind)
@@ -122,15 +137,64 @@ class TrialSearch:
         is_in_step = trial.crash is not None and trial.crash.is_in_step
         if trial in self._first_of_their_kinds:
             # The points around the step have all of them, and a step has many awaits.
-            fixed = DOWNTIMES[-1:] if is_in_step else DOWNTIMES
+            fixed = _DOWNTIMES[-1:] if is_in_step else _DOWNTIMES
             downtimes.update(int(min(each, self._max_downtime)) for each in fixed)
         elif is_in_step or trial.cancel is not None:
             return
-        self._trials += [trial._replace(downtime=each) for each in sorted(downtimes) if each]
+        self._trials += [_down_for(trial, each) for each in sorted(downtimes) if each]
         if trial.late is not None and resumption.lacks_signal:
-            down = trial._replace(downtime=max(downtimes, default=0))
+            down = _down_for(trial, max(downtimes, default=0))
             self._trials.append(down._replace(late=trial.late._replace(arrival="down")))
             self._trials.append(down._replace(late=trial.late._replace(arrival="restart")))
+
+
+@final
+class ClientSearch:
+    """The trials of a client that are still to run."""
+
+    def __init__(self, seed: int, orders: int, crashes: int, max_downtime: float) -> None:
+        self._most_crashes = crashes
+        self._downtimes = [int(min(each, max_downtime)) for each in _DOWNTIMES]
+        self._random = Random(seed)
+        self._trials = deque(Trial(seed, order) for order in range(orders))
+
+    def trials(self) -> Iterator[Trial]:
+        """Yield the trials, those with fewer crashes first. Call `learn` after each."""
+        while self._trials:
+            yield self._trials.popleft()
+
+    def learn(self, execution: Execution) -> None:
+        """Add the trials that follow from one that has passed."""
+        trial = execution.trial
+        if trial.lost is not None:
+            return
+        if trial.order == 0 and not trial.crashes:
+            answers = range(len(execution.history.retried_answers))
+            self._trials += [trial._replace(lost=number) for number in answers]
+        if len(trial.crashes) >= self._most_crashes:
+            return
+        # After a claim and the like, a crash does the same as before the next transaction.
+        moments = [
+            it.moment for it in execution.points if it.has_changes or it.moment.offset != AFTER
+        ]
+        transactions = execution.counter.moment.transaction
+        if trial.crashes and transactions:
+            number = self._random.randint(1, transactions)
+            moments = [RunMoment(number, self._random.choice((BEFORE, AFTER)))]
+        for moment in moments:
+            crash = PlannedCrash(moment, self._draw_downtime(trial))
+            self._trials.append(trial._replace(crashes=(*trial.crashes, crash)))
+
+    def _draw_downtime(self, trial: Trial) -> int:
+        # The first order has none, so that a story names a downtime only if that may matter.
+        if trial.order == 0 or self._random.choice((True, False)):
+            return 0
+        return self._random.choice(self._downtimes)
+
+
+def _down_for(trial: Trial, seconds: int) -> Trial:
+    [crash] = trial.crashes
+    return trial._replace(crashes=(crash._replace(downtime=seconds),))
 
 
 def _arrival_of(trial: Trial) -> object:

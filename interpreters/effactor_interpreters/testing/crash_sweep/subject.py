@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import Actors
+    from effactor_interpreters.simulation.choices.servers import RealServers
 
     ProgramFunction = Callable[..., Program[Any, Any, Any]]
     Client = Callable[[Durable], Awaitable[object]]
@@ -99,10 +100,12 @@ class Subject:
     """The checked arguments of `crash_sweep` that each trial needs.
 
     Attributes:
+        client: None in a sweep of one program.
         release: The code of the first process.
         upgrade: The code of the later ones, if it differs.
     """
 
+    client: Client | None
     release: Release
     upgrade: Release | None
     check: Callable[..., object] | None
@@ -112,6 +115,7 @@ class Subject:
     actors: Actors
     handlers: Mapping[type[Any], Callable[[Any], Any]] | None
     shared: Mapping[str, object] | None
+    servers: RealServers
     max_steps: int
 
     def durable(self, system: ActorSystem, release: Release) -> Durable:
@@ -132,7 +136,7 @@ class Subject:
             return []
         return [getattr(each, "__effactor_program__", None) for each in self.release.functions]
 
-    async def reset(self, system: ActorSystem) -> None:
+    async def set_up(self, system: ActorSystem) -> None:
         """Call `setup`."""
         await _call(self.setup, first=system, system=system)
 

@@ -13,7 +13,6 @@ import logging
 import math
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
@@ -28,10 +27,10 @@ from effactor._arguments import (
     waiting_time,
 )
 from effactor.errors import BadToken, RunStuck, Unencodable
-from effactor.programs._exits import Interrupted
 from effactor.programs._program import Program
 from effactor.programs._structure import function_name, is_program
 from effactor.traces._steps import steps_of
+from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.step_codec import StepCodec
@@ -39,6 +38,7 @@ from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.runtime.virtual.registry import Actors
+from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
@@ -51,22 +51,20 @@ from effactor_interpreters.simulation.scenario.arguments import check_count, che
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld, current_world
 from effactor_interpreters.testing.crash_sweep.audit import Audit
-from effactor_interpreters.testing.crash_sweep.client_execution import ClientExecution
-from effactor_interpreters.testing.crash_sweep.client_search import ClientSearch
-from effactor_interpreters.testing.crash_sweep.crash_and_restart import Execution
+from effactor_interpreters.testing.crash_sweep.execution import Execution
 from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
-from effactor_interpreters.testing.crash_sweep.processes import Process, collect_remains
-from effactor_interpreters.testing.crash_sweep.program_execution import ProgramExecution
-from effactor_interpreters.testing.crash_sweep.search import TrialSearch
+from effactor_interpreters.testing.crash_sweep.search import ClientSearch, ProgramSearch
 from effactor_interpreters.testing.crash_sweep.subject import (
     GivenSignal,
     Release,
     Subject,
     release_of,
 )
-from effactor_interpreters.testing.crash_sweep.trials import ClientTrial, Trial
+from effactor_interpreters.testing.crash_sweep.trials import Trial
+from effactor_interpreters.testing.crash_sweep.world import collect_remains
 
 if TYPE_CHECKING:
+    from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.testing.crash_sweep.subject import Client
 
 _OUT_OF_FUEL: Final = VirtualOwner.out_of_fuel
@@ -86,6 +84,8 @@ def crash_sweep(
     signals: Mapping[str, object] | Sequence[tuple[str, object]] = (),
     setup: Callable[[], object] | None = None,
     on_start: Callable[[ActorSystem], object] | None = None,
+    servers: Sequence[str] = (),
+    reset: Callable[[], object] | None = None,
     orders: int | None = None,
     crashes: int | None = None,
     max_downtime: Duration = math.inf,
@@ -100,8 +100,10 @@ def crash_sweep(
 
     The program runs in the simulator, on the real `Durable` and its SQL, once for each trial:
 
-    * The process dies before or after a transaction, or at an await inside a step. It does nothing
-      more: the check sees no effect of a `finally`, a finalizer or `on_stopped`.
+    * The process dies before or after a transaction of `Durable`, before or after each commit in
+      your own databases, or at an await inside a step. It does nothing more: the check sees no
+      effect of a `finally`, a finalizer or `on_stopped`. Its threads stop and its connections
+      close, so a database rolls back its open transactions. The next process has new pools.
     * The next process resumes the run at once, after each timer is due, and after a minute, 13
       hours and 403 days. So the outcome may differ from that without a crash: check an invariant.
     * Each signal comes early, after each transaction, while the process is down, or never. A run
@@ -147,9 +149,14 @@ def crash_sweep(
         signals: Names and values, as `{"approved": 500}` or a list of pairs. Each is sent at most
             once, and those of one name in their order.
         setup: Is called before each run, but not at the restart. It resets the fakes of the outside
-            world, which survive the crash, as `setup=charges.clear` does.
+            world, which survive the crash, as `setup=charges.clear` does. It runs in the
+            simulation, and may be async. A server that it starts survives the crash, too.
         on_start: Is called with the system of each process, before the run starts or resumes. It
-            may be async, and spawns plain actors.
+            may be async, and spawns plain actors. Open connections here that have no pool.
+        servers: URLs of real Postgres and Redis servers that the steps, *setup* and *check* may
+            reach, as for `explore`. SQLite needs no entry.
+        reset: Is called before each run and before *setup*, outside of the simulation, as for
+            `explore`. It puts your own tables into their first state.
         orders: For a client, the number of orders of events to try; by default 10. More find rarer
             races between runs, and fewer are quicker.
         crashes: For a client, the most crashes of one trial; by default 1. Use 2 for a fault that
@@ -167,7 +174,8 @@ def crash_sweep(
         seed: Chooses the order of concurrent steps, and random numbers.
         max_steps: Number of simulated events after which a process counts as a livelock. Raise it
             for a long run.
-        token: `Failure.token` of a sweep: only this trial is run, with its seed.
+        token: `Failure.token` of a sweep: only this trial is run, with its seed. Pass the same
+            *servers* and *reset*.
 
     Returns:
         The result, with the first failure if there is one.
@@ -176,6 +184,7 @@ def crash_sweep(
 
     Raises:
         BadToken: If *token* is not from a sweep, or the run ends before its crash or cancellation.
+        ConnectionError: If one of *servers* cannot be used.
         ValueError: If *upgrade* replaces no program, or if an option is only for a client, or only
             for one program.
     """
@@ -211,6 +220,7 @@ def crash_sweep(
     check_count(SWEEP, "orders", orders)
     count(SWEEP, "crashes", crashes, 0)
     subject = Subject(
+        client=cast("Client", program) if is_client else None,
         release=release,
         upgrade=release.upgraded(upgrade) if upgrade else None,
         check=checker,
@@ -220,26 +230,21 @@ def crash_sweep(
         actors=actors,
         handlers=handlers,
         shared=shared,
+        servers=real_servers(SWEEP, servers, reset),
         max_steps=max_steps,
     )
-    client = cast("Client", program) if is_client else None
-    observe = partial(_observe, subject, client)
-    with _sweeping() as cleanup:
-        findings = _SweepFindings(subject, observe, needs_travel=temporal)
-        if client is not None:
-            clients = _ClientSweep(subject, cleanup, findings, client)
-            if token is not None:
-                return clients.replay(token)
-            return clients.search(seed, orders, crashes, max_downtime)
-        sweep = _ProgramSweep(subject, cleanup, findings)
+    with _sweeping():
+        sweep = _Sweep(subject, needs_travel=temporal)
         if token is not None:
             return sweep.replay(token)
-        return sweep.search(seed, max_downtime, may_delay=late_signals, may_cancel=cancel)
+        if is_client:
+            return sweep.search_client(seed, orders, crashes, max_downtime)
+        return sweep.search_program(seed, max_downtime, may_delay=late_signals, may_cancel=cancel)
 
 
 @contextmanager
-def _sweeping() -> Generator[ExitStack]:
-    """Prepare for trials; the stack is given what closes their dead processes."""
+def _sweeping() -> Generator[None]:
+    """Prepare for trials."""
     with guarded(), ExitStack() as cleanup:
         cleanup.callback(collect_remains)
         patches = Patches()
@@ -248,23 +253,16 @@ def _sweeping() -> Generator[ExitStack]:
         quiet = _EachErrorOnce()
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
-        yield cleanup
+        yield
 
 
-def _observe(subject: Subject, client: Client | None, token: str) -> ObservedRun:
+def _observe(subject: Subject, token: str) -> ObservedRun:
     """Run the trial of a token again, for the page of its failure."""
-    with _sweeping() as cleanup:
-        execution: Execution
-        if client is None:
-            execution = ProgramExecution(subject, Trial.from_token(token), cleanup)
-        else:
-            trial = ClientTrial.from_token(token)
-            execution = ClientExecution(subject, trial, cleanup, client=client)
+    with _sweeping():
+        execution = Execution(subject, Trial.from_token(token))
         with StepObserver() as observer:
-            execution.run()
-        assert execution.last_run is not None
-        story = [*execution.story()]
-        return ObservedRun(execution.last_run, observer, execution.error, story, is_swept=True)
+            run = execution.run()
+        return ObservedRun(run, observer, execution.error, [*execution.story()], is_swept=True)
 
 
 def _check_client(client: Any, programs: Sequence[object]) -> None:
@@ -334,109 +332,10 @@ class _SweepVerdict(Verdict):
 
 
 @final
-class _ProgramSweep:
-    """The trials of one program."""
-
-    def __init__(self, subject: Subject, dead: ExitStack, findings: _SweepFindings) -> None:
-        self._subject = subject
-        self._dead = dead
-        self._findings = findings
-
-    def replay(self, token: str) -> Verdict:
-        """Run the trial of a token."""
-        trial = Trial.from_token(token)
-        if trial.late is not None and trial.late.number >= len(self._subject.signals):
-            raise BadToken(token, "it delays a signal that is not in signals=")
-        self._findings.replay(ProgramExecution(self._subject, trial, self._dead))
-        return self._verdict(trial.seed)
-
-    def search(
-        self, seed: int, max_downtime: float, *, may_delay: bool, may_cancel: bool
-    ) -> Verdict:
-        """Run trials until one fails, or none is left."""
-        findings = self._findings
-        late_signals = len(self._subject.signals)
-        if late_signals and not may_delay:
-            late_signals = 0
-            findings.leave_out("late signals, because of late_signals=False")
-        search = TrialSearch(seed, late_signals, max_downtime)
-        self._run_all(search, search.without_cancellation())
-        if findings.failure is not None:
-            return self._verdict(seed)
-        if not may_cancel:
-            findings.leave_out("cancellation, because of cancel=False")
-        elif self._check_accepts_cancellation(seed):
-            self._run_all(search, search.with_cancellation())
-        else:
-            reason = "the check rejects a run that is cancelled before it has done anything"
-            findings.leave_out(f"cancellation, because {reason}")
-        return self._verdict(seed)
-
-    def _run_all(self, search: TrialSearch, trials: Iterable[Trial]) -> None:
-        for trial in trials:
-            execution = ProgramExecution(self._subject, trial, self._dead)
-            if not self._findings.passes(execution):
-                return
-            search.learn(execution)
-
-    def _check_accepts_cancellation(self, seed: int) -> bool:
-        subject = self._subject
-
-        async def main(system: ActorSystem) -> None:
-            await subject.reset(system)
-            durable = subject.durable(system, subject.release)
-            await subject.start(system)
-            async with durable:
-                await subject.verify(Interrupted(), system)
-
-        if subject.check is None:
-            return True
-        return Process(seed, subject.max_steps).live(main, copy_context()).ok
-
-    def _verdict(self, seed: int) -> Verdict:
-        return self._findings.verdict(seed, "a second crash of one run, other orders of events")
-
-
-@final
-class _ClientSweep:
-    """The trials of a client."""
-
-    def __init__(
-        self, subject: Subject, dead: ExitStack, findings: _SweepFindings, client: Client
-    ) -> None:
-        self._findings = findings
-        self._execution_of = partial(ClientExecution, subject, dead=dead, client=client)
-
-    def replay(self, token: str) -> Verdict:
-        """Run the trial of a token."""
-        trial = ClientTrial.from_token(token)
-        self._findings.replay(self._execution_of(trial))
-        return self._findings.verdict(trial.seed, "all other trials")
-
-    def search(self, seed: int, orders: int, crashes: int, max_downtime: float) -> Verdict:
-        """Run trials until one fails, or none is left."""
-        search = ClientSearch(seed, orders, crashes, max_downtime)
-        for trial in search.trials():
-            execution = self._execution_of(trial)
-            if not self._findings.passes(execution):
-                break
-            search.learn(execution)
-        self._findings.leave_out("cancellations and late signals, other than those of the client")
-        if orders == 1 and crashes and max_downtime:
-            self._findings.leave_out("downtimes, because of orders=1")
-        if crashes > 1:
-            self._findings.leave_out("most places of the crashes that follow the first")
-        return self._findings.verdict(seed, f"more than orders={orders} and crashes={crashes}")
-
-
-@final
-class _SweepFindings:
+class _Sweep:
     """Runs the trials of one call, and keeps what they have shown."""
 
-    def __init__(
-        self, subject: Subject, observe: Callable[[str], ObservedRun], *, needs_travel: bool
-    ) -> None:
-        self._observe = observe
+    def __init__(self, subject: Subject, *, needs_travel: bool) -> None:
         self._subject = subject
         self._needs_travel = needs_travel
         self._runs = 0
@@ -449,35 +348,87 @@ class _SweepFindings:
         self._not_covered: dict[str, None] = {}
         self._programs_run: set[str] = set()  # as a whole run, or after an `Again`
 
-    @property
-    def failure(self) -> Failure | None:
-        """What the verdict reports, if the sweep ends now."""
-        return self._failure or self._impure
-
-    def leave_out(self, text: str) -> None:
-        """Note something that the sweep does not try."""
-        self._not_covered[text] = None
-
-    def replay(self, execution: Execution) -> None:
+    def replay(self, token: str) -> Verdict:
         """Run the trial of a token; raise `BadToken` if it does not fit."""
-        self.passes(execution)
+        trial = Trial.from_token(token)
+        is_client = self._subject.client is not None
+        if is_client == (trial.order is None):
+            kind = "a client" if is_client else "one program"
+            raise BadToken(token, f"it is not the token of a crash sweep of {kind}")
+        if trial.late is not None and trial.late.number >= len(self._subject.signals):
+            raise BadToken(token, "it delays a signal that is not in signals=")
+        execution = Execution(self._subject, trial)
+        self._passes(execution)
         missed = execution.missed()
         if execution.error is None and missed is not None:
             reason = f"the run ends before this {missed}; sweep again without a token"
-            raise BadToken(execution.token(), reason)
+            raise BadToken(token, reason)
+        return self._verdict(trial.seed, "all other trials")
 
-    def passes(self, execution: Execution) -> bool:
+    def search_program(
+        self, seed: int, max_downtime: float, *, may_delay: bool, may_cancel: bool
+    ) -> Verdict:
+        """Run trials of one program until one fails, or none is left."""
+        late_signals = len(self._subject.signals)
+        if late_signals and not may_delay:
+            late_signals = 0
+            self._leave_out("late signals, because of late_signals=False")
+        search = ProgramSearch(seed, late_signals, max_downtime)
+        self._run_all(search, search.without_cancellation())
+        if not may_cancel or self._failure or self._impure:
+            self._leave_out("cancellation, because of cancel=False")
+        elif self._check_accepts_cancellation(seed):
+            self._run_all(search, search.with_cancellation())
+        else:
+            reason = "the check rejects a run that is cancelled before it has done anything"
+            self._leave_out(f"cancellation, because {reason}")
+        return self._verdict(seed, "a second crash of one run, other orders of events")
+
+    def search_client(self, seed: int, orders: int, crashes: int, max_downtime: float) -> Verdict:
+        """The same for a client."""
+        search = ClientSearch(seed, orders, crashes, max_downtime)
+        self._run_all(search, search.trials())
+        self._leave_out("cancellations and late signals, other than those of the client")
+        if orders == 1 and crashes and max_downtime:
+            self._leave_out("downtimes, because of orders=1")
+        if crashes > 1:
+            self._leave_out("most places of the crashes that follow the first")
+        return self._verdict(seed, f"more than orders={orders} and crashes={crashes}")
+
+    def _run_all(self, search: ProgramSearch | ClientSearch, trials: Iterable[Trial]) -> None:
+        for trial in trials:
+            execution = Execution(self._subject, trial)
+            if not self._passes(execution):
+                return
+            if trial.crashes and not execution.crashes:
+                self._leave_out(
+                    "points that only the first run has passed; let reset= or setup= undo all that "
+                    "a run leaves behind, such as rows and caches"
+                )
+            search.learn(execution)
+
+    def _check_accepts_cancellation(self, seed: int) -> bool:
+        if self._subject.check is None:
+            return True
+        execution = Execution(self._subject, Trial(seed), only_checks=True)
+        execution.run()
+        return execution.error is None
+
+    def _leave_out(self, text: str) -> None:
+        self._not_covered[text] = None
+
+    def _passes(self, execution: Execution) -> bool:
         """Run a trial; return whether the search continues."""
         self._runs += 1
-        execution.run()
+        run = execution.run()
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
         if execution.history.has_lost_in_vain:
-            self.leave_out("lost answers that the schedule of a retry does not repeat")
+            self._leave_out("lost answers that the schedule of a retry does not repeat")
             return True
-        if execution.has_skipped_awaits:
-            self.leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
+        if execution.counter.has_skipped_points:
+            self._leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
         self._programs_run |= {each.journal[0].key for each in execution.history.generations}
         self._try_travel(execution)
         if self._needs_travel:
@@ -486,12 +437,12 @@ class _SweepFindings:
             story = [*execution.story()]
             if self._impure is not None and isinstance(error, RunStuck):
                 story.append(self._impure.deviations[0])
-            self._failure = self._failure_of(execution, error, story)
+            self._failure = self._failure_of(execution, run, error, story)
         elif self._impure is None:
             impurity = self._audit.inspect(execution.history)
             if impurity is not None:
                 story = [impurity.cause, "a replay of the finished run has shown that"]
-                self._impure = self._failure_of(execution, impurity.error, story)
+                self._impure = self._failure_of(execution, run, impurity.error, story)
         return error is None
 
     def _try_travel(self, execution: Execution) -> None:
@@ -506,26 +457,28 @@ class _SweepFindings:
             except Unencodable as error:
                 self._travel_errors.setdefault(error.reason, Unencodable(step.text, error.reason))
 
-    def _failure_of(self, execution: Execution, error: BaseException, story: list[str]) -> Failure:
-        token = execution.token()
-        passing_token = execution.token_without_crash()
-        records = () if execution.last_run is None else execution.last_run.trace.records
-        race = story_of_crash(steps_of(records), story)
+    def _failure_of(
+        self, execution: Execution, run: Run[Any], error: BaseException, story: list[str]
+    ) -> Failure:
+        token = execution.trial.token()
+        passing_token = execution.trial.undisturbed().token()
+        race = story_of_crash(steps_of(run.trace.records), story)
+        is_own = execution.error is not None  # otherwise the trial itself has passed
         return Failure(
             error,
             token,
             tuple(story),
-            execution.trace,
+            Trace(tuple(each for each in run.trace if is_own and each.source == "/run")),
             schedule=self._runs,
             strategy=SWEEP,
             passing_token="" if passing_token == token else passing_token,
             race="" if race is None else race.sentence(),
-            observe=self._observe,
+            observe=partial(_observe, self._subject),
         )
 
-    def verdict(self, seed: int, other_trials: str) -> Verdict:
+    def _verdict(self, seed: int, other_trials: str) -> Verdict:
         """Make the result. *other_trials* names those that this kind of sweep never tries."""
-        failure = self.failure
+        failure = self._failure or self._impure
         return _SweepVerdict(
             ok=failure is None,
             runs=self._runs,
@@ -551,6 +504,6 @@ class _SweepFindings:
                 "also pass the new version of the program that calls it"
             )
         yield "not tried: other orders of sets, which another process may have"
-        yield "not tried: a crash inside of a plain def function, which has no await"
+        yield "not tried: a crash inside of a plain def function, other than at a commit"
         yield f"not tried: {other_trials}, failures of your fakes"
         yield "variables of modules, and objects in shared=, survive its crashes, but no real one"

@@ -1,4 +1,4 @@
-"""`Trial` and `ClientTrial`: what happens in one run of a sweep, and its token."""
+"""`Trial`: what happens in one run of a sweep, and its token."""
 
 from __future__ import annotations
 
@@ -11,16 +11,14 @@ BEFORE: Final = 0
 AFTER: Final = 1
 
 _TOKEN: Final = re.compile(
-    r"crash-(?P<crash>0|\d+\.\d+)-down-(?P<downtime>\d+)"
+    r"(order-(?P<order>\d+)-)?"
+    r"(crash-0-down-0|crash-\d+\.\d+-down-\d+(-crash-\d+\.\d+-down-\d+)*)"
     r"(-cancel-(?P<cancel>\d+\.\d+))?"
     r"(-signal-(?P<signal>\d+)-(?P<arrival>last|down|restart|\d+\.\d+))?"
     r"(-lost-(?P<lost>\d+))?"
     r"-seed-(?P<seed>\d+)"
 )
-_CLIENT_TOKEN: Final = re.compile(
-    r"order-(?P<order>\d+)(-crash-\d+\.\d+-down-\d+)*(-lost-(?P<lost>\d+))?-seed-(?P<seed>\d+)"
-)
-_CRASH: Final = re.compile(r"-crash-(\d+\.\d+)-down-(\d+)")
+_CRASH: Final = re.compile(r"crash-(\d+\.\d+)-down-(\d+)")
 
 
 class RunMoment(NamedTuple):
@@ -28,7 +26,7 @@ class RunMoment(NamedTuple):
 
     Attributes:
         transaction: The number of a transaction that writes, from 1.
-        offset: `BEFORE` or `AFTER` it. Higher numbers count the awaits of steps that follow it.
+        offset: `BEFORE` or `AFTER` it. Higher numbers count the awaits and commits that follow it.
     """
 
     transaction: int
@@ -36,7 +34,7 @@ class RunMoment(NamedTuple):
 
     @property
     def is_in_step(self) -> bool:
-        """Whether it is at an await."""
+        """Whether it is at an await, or at a commit in a database of the user."""
         return self.offset > AFTER
 
     def dumps(self) -> str:
@@ -59,6 +57,7 @@ class Point(NamedTuple):
         place: Equal for points of two trials at which the program has come equally far.
         can_cancel: Whether a cancellation that comes here differs from one at the next point.
         is_withholding: Whether a late signal has not been sent yet.
+        has_changes: Whether the latest transaction stores something that a user knows.
     """
 
     moment: RunMoment
@@ -66,6 +65,7 @@ class Point(NamedTuple):
     place: str
     can_cancel: bool
     is_withholding: bool
+    has_changes: bool
 
 
 Arrival = RunMoment | Literal["last", "down", "restart"]
@@ -88,46 +88,70 @@ class LateSignal(NamedTuple):
     arrival: Arrival
 
 
+class PlannedCrash(NamedTuple):
+    """When a process dies, and the seconds until the next one starts."""
+
+    moment: RunMoment
+    downtime: int = 0
+
+
 class Trial(NamedTuple):
-    """What happens to one run.
+    """What happens in one simulation.
 
     Attributes:
         seed: Of the order of concurrent steps, and of random numbers.
-        crash: When the process dies; None for never.
-        downtime: Seconds until the next process starts.
+        order: For a client, which of its orders of events this is, from 0. None for one program.
+        crashes: One for each process but the last.
         cancel: When the run is cancelled; None for never.
         late: None if each signal is sent as soon as the run exists.
         lost: The index of the retried step whose answer is lost; None for none.
     """
 
     seed: int
-    crash: RunMoment | None = None
-    downtime: int = 0
+    order: int | None = None
+    crashes: tuple[PlannedCrash, ...] = ()
     cancel: RunMoment | None = None
     late: LateSignal | None = None
     lost: int | None = None
 
+    @property
+    def crash(self) -> RunMoment | None:
+        """When the first process dies; None for never."""
+        return self.crashes[0].moment if self.crashes else None
+
+    def undisturbed(self) -> Trial:
+        """Return the most similar trial in which the sweep does nothing."""
+        return Trial(self.seed, self.order)
+
     def token(self) -> str:
         """Write it as a text that `from_token` reads."""
-        crash = "0" if self.crash is None else self.crash.dumps()
-        token = f"crash-{crash}-down-{self.downtime}"
+        crashes = [f"crash-{each.moment.dumps()}-down-{each.downtime}" for each in self.crashes]
+        token = "-".join(crashes) or "crash-0-down-0"
+        if self.order is not None:
+            token = f"order-{self.order}-{token}"
         if self.cancel is not None:
             token += f"-cancel-{self.cancel.dumps()}"
         if self.late is not None:
             arrival = self.late.arrival
             when = arrival.dumps() if isinstance(arrival, RunMoment) else arrival
             token += f"-signal-{self.late.number}-{when}"
-        return f"{token}{_lost_text(self.lost)}-seed-{self.seed}"
+        if self.lost is not None:
+            token += f"-lost-{self.lost}"
+        return f"{token}-seed-{self.seed}"
 
     @classmethod
     def from_token(cls, token: str) -> Self:
         """Read a token, or raise `BadToken`."""
         found = _TOKEN.fullmatch(str(token))
         if found is None:
-            raise BadToken(token, "it is not the token of a crash sweep of one program")
-        trial = cls(int(found["seed"]), downtime=int(found["downtime"]), lost=_lost_in(found))
-        if found["crash"] != "0":
-            trial = trial._replace(crash=RunMoment.loads(found["crash"]))
+            raise BadToken(token, "it is not the token of a crash sweep")
+        crashes = tuple(
+            PlannedCrash(RunMoment.loads(moment), int(downtime))
+            for moment, downtime in _CRASH.findall(token)
+        )
+        trial = cls(
+            int(found["seed"]), _number(found["order"]), crashes, lost=_number(found["lost"])
+        )
         if found["cancel"]:
             trial = trial._replace(cancel=RunMoment.loads(found["cancel"]))
         if found["signal"]:
@@ -136,12 +160,8 @@ class Trial(NamedTuple):
         return trial
 
 
-def _lost_text(lost: int | None) -> str:
-    return "" if lost is None else f"-lost-{lost}"
-
-
-def _lost_in(token: re.Match[str]) -> int | None:
-    return None if token["lost"] is None else int(token["lost"])
+def _number(text: str | None) -> int | None:
+    return None if text is None else int(text)
 
 
 def _arrival_of(text: str) -> Arrival:
@@ -150,43 +170,3 @@ def _arrival_of(text: str) -> Arrival:
             return text
         case _:
             return RunMoment.loads(text)
-
-
-class PlannedCrash(NamedTuple):
-    """When a process dies, and the seconds until the next one starts."""
-
-    moment: RunMoment
-    downtime: int
-
-
-class ClientTrial(NamedTuple):
-    """What happens to the runs of a client.
-
-    Attributes:
-        seed: That of the sweep.
-        order: Which of its orders of events this trial has, from 0.
-        crashes: One for each process but the last.
-        lost: As in `Trial`.
-    """
-
-    seed: int
-    order: int
-    crashes: tuple[PlannedCrash, ...] = ()
-    lost: int | None = None
-
-    def token(self) -> str:
-        """Write it as a text that `from_token` reads."""
-        crashes = [f"-crash-{each.moment.dumps()}-down-{each.downtime}" for each in self.crashes]
-        return f"order-{self.order}{''.join(crashes)}{_lost_text(self.lost)}-seed-{self.seed}"
-
-    @classmethod
-    def from_token(cls, token: str) -> Self:
-        """Read a token, or raise `BadToken`."""
-        found = _CLIENT_TOKEN.fullmatch(str(token))
-        if found is None:
-            raise BadToken(token, "it is not the token of a crash sweep of a client")
-        crashes = [
-            PlannedCrash(RunMoment.loads(moment), int(downtime))
-            for moment, downtime in _CRASH.findall(token)
-        ]
-        return cls(int(found["seed"]), int(found["order"]), tuple(crashes), _lost_in(found))

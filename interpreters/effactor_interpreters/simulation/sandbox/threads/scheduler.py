@@ -149,7 +149,9 @@ class SimulatedThreads:
         else:
             name = self._unused_name(caller)
             self._record.left_out[_BETWEEN_WAITS] = None
-        call = ThreadCall(name, caller, owner, self._participants.current_process(), pool, job, future)
+        call = ThreadCall(
+            name, caller, owner, self._participants.current_process(), pool, job, future
+        )
         self.calls.append(call)
         pool.calls.append(call)
         if len(pool.calls) <= pool.size:

@@ -139,7 +139,6 @@ def _pass_commit(
 
 def _through_cursor(name: str) -> Callable[..., object]:
     """Make what stands for a shortcut of a connection. The real one may bypass the cursor's."""
-
     real: Callable[..., object] = vars(sqlite3.Connection)[name]
 
     def method(connection: sqlite3.Connection, *args: object) -> object:

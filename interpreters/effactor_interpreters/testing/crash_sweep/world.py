@@ -1,17 +1,4 @@
-"""`Process`: a simulated world that stands for one process, and the database that outlives it.
-
-The next process takes over only the databases and the time. It runs at the very moment of the
-crash, inside the call that the dying one is making, which meanwhile stands still on the stack. So
-the check sees exactly what the crash has left, even in the middle of a coroutine.
-
-Invariants:
-
-* A dead process makes no further step, and no transaction.
-* Its suspended coroutines stay open until `close`: closing runs their `finally`, which may change
-  the user's fakes.
-
-Rejected: crashing each actor and task of one world, which misses timers and callbacks.
-"""
+"""`SweptWorld`: the simulation of a trial, and the database of its runs."""
 
 from __future__ import annotations
 
@@ -29,10 +16,8 @@ from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Tape, UniformRandom
-from effactor_interpreters.simulation.scenario.run import Run, run_in
-from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
+from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
 from effactor_interpreters.simulation.stepping.simulated_world import (
-    Inside,
     SimulatedWorld,
     current_world,
 )
@@ -40,16 +25,12 @@ from effactor_interpreters.testing.crash_sweep.subject import FILE, of_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
-    from contextvars import Context
     from sqlite3 import Connection
 
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.storage.sqlite import SqliteDatabase
+    from effactor_interpreters.simulation.choices.servers import RealServers
 
 A = TypeVar("A")
 
-_ON_TIME: Final = Conditions(jitter=0, max_delay=0)
 _STEPS_PER_REFUEL: Final = 100  # as in `simulate`
 _STEPS_BETWEEN_TURNS: Final = 100
 _READ_ENDS: Final = """
@@ -64,10 +45,6 @@ _READ_TICKETS: Final = "SELECT limit_name, ticket FROM tickets"
 
 class ProcessDied(SystemExit):
     """Unwinds what a dead process was doing. Neither asyncio nor effactor catches a SystemExit."""
-
-
-class _RollBack(Exception):
-    """Undoes a transaction that was only tried."""
 
 
 class Change(NamedTuple):
@@ -95,70 +72,42 @@ class ProcessObserver(Protocol):
 
 
 @final
-class Process(SimulatedWorld):
-    """One process.
+class SweptWorld(SimulatedWorld):
+    """A world in which all is on time, and whose steps can be observed.
 
     Attributes:
-        observer: None while nothing is to happen to it.
-        is_dead: Whether it has crashed.
+        disk: The file of the runs.
+        observer: None while nothing is to happen to the living process.
+        is_over: Whether the trial has its result, so that only dead processes are on the stack.
     """
 
-    def __init__(self, seed: int, max_steps: int, dead: Process | None = None) -> None:
+    def __init__(self, seed: int, max_steps: int, servers: RealServers) -> None:
+        conditions = Conditions(jitter=0, max_delay=0, servers=servers)
         max_refuels = max(1, max_steps // _STEPS_PER_REFUEL)
-        super().__init__(Tape(UniformRandom(str(seed))), seed, _ON_TIME, max_refuels)
-        self.counters.max_steps = max_steps
+        super().__init__(Tape(UniformRandom(str(seed))), seed, conditions, max_refuels)
+        self.disk: SweptDatabase = SweptDatabase(FILE, self.record.used)
+        self.databases[FILE] = self.disk
         self.observer: ProcessObserver | None = None
-        self.is_dead: bool = False
-        self._suspended: list[asyncio.Task[Any]] = []
-        if dead is None:
-            self.databases[FILE] = SweptDatabase(FILE, self.record.used)
-        else:
-            self.databases: dict[str, SqliteDatabase] = dead.databases
-            self.record.entries = dead.record.entries
-            self.virtual_clock.advance_to(dead.virtual_clock.nanoseconds)
-            self.disk.disown()
+        self.is_over: bool = False
 
-    @property
-    def disk(self) -> SweptDatabase:
-        """The file of the runs."""
-        return cast("SweptDatabase", self.databases[FILE])
-
-    def live(
-        self, main: Callable[[ActorSystem], Coroutine[Any, Any, None]], context: Context
-    ) -> Run[Any]:
-        """Simulate in a copy of *context*, until the end of *main* or until the crash."""
-
-        def scenario(sim: Simulation) -> None:
-            sim.run_coroutine(main(sim.system))
-
-        return context.copy().run(run_in, self, scenario, self.counters.max_steps)
-
-    def die(self) -> None:
-        """Crash."""
-        self.is_dead = True
-        self.observer = None
-        self.record.note("crash", "/run", "/run", None)
-        self._suspended = [*self.loop().unfinished()]  # or the garbage collector would close them
+    @contextmanager
+    def observed_by(self, observer: ProcessObserver) -> Generator[None]:
+        """Show the steps and the transactions within the block to an observer."""
+        self.observer = observer
+        try:
+            yield
+        finally:
+            self.observer = None
 
     @override
     def step(self, *, timers: bool = True) -> bool:
         """Let the observer act after each step."""
         has_moved = super().step(timers=timers)
+        if self.is_over:
+            raise ProcessDied  # again, because a dead coroutine may have swallowed it
         if self.observer is not None:
             has_moved = self.observer.after_step(is_idle=not has_moved)
-        if self.is_dead:
-            raise ProcessDied
         return has_moved
-
-    @override
-    def end(self) -> None:
-        if not self.is_dead:
-            super().end()
-
-    def close(self) -> None:
-        """Close the coroutines of a process that has died."""
-        with without_reports(), Inside(self):
-            super().end()
 
 
 def collect_remains() -> None:
@@ -197,17 +146,13 @@ class PendingTransaction(Generic[A]):
 
     def changes(self) -> list[Change]:
         """Find out what it would store, by making it and rolling it back."""
-        changes: list[Change] = []
 
-        def try_out(db: Connection) -> None:
+        def changes(db: Connection) -> list[Change]:
             before = _content_of(db)
             self._function(db)
-            changes.extend(_changes_since(before, db))
-            raise _RollBack
+            return [*_changes_since(before, db)]
 
-        with suppress(_RollBack):
-            self._disk.apply(try_out)
-        return changes
+        return self._disk.try_out(changes)
 
 
 class _DatabaseContent(NamedTuple):
@@ -269,7 +214,7 @@ def _change_of(run: str, kind: str, key: str, what: str) -> Change:
 
 
 @final
-class SweptDatabase(SimulatedDatabase):
+class SweptDatabase(SimulatedPostgres):
     """It shows each transaction that writes to the observer of the process that makes it."""
 
     _is_outsider = False
@@ -304,16 +249,16 @@ class SweptDatabase(SimulatedDatabase):
     @override
     async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
         transaction = PendingTransaction(self, function)
-        process = current_world.get()
-        if self._is_outsider or not isinstance(process, Process):
+        world = current_world.get()
+        if self._is_outsider or not isinstance(world, SweptWorld):
             return transaction.commit()
         # A turn takes long, so there is one only if others can come first, or to notice a livelock.
-        process.counters.steps += writes
-        if process.wake_ups.ready or not process.counters.steps % _STEPS_BETWEEN_TURNS:
+        world.counters.steps += writes
+        if world.wake_ups.ready or not world.counters.steps % _STEPS_BETWEEN_TURNS:
             await asyncio.sleep(0)
         with suppress(ProcessDied):
-            if writes and process.observer is not None:
-                return process.observer.transact(transaction)
-            if not process.is_dead:
+            if writes and world.observer is not None and not world.is_over:
+                return world.observer.transact(transaction)
+            if not world.is_over:
                 return transaction.commit()
         return await asyncio.Future[A]()  # for ever

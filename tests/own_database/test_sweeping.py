@@ -1,0 +1,437 @@
+"""`crash_sweep` and `kill_replica` with the user's databases, threads and servers."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, closing
+from functools import partial
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+import httpx
+import pytest
+import redis.asyncio
+import uvicorn
+from lives import as_main
+from own_database.banks import POSTGRES, SQLITE, Bank, add, reset
+from sqlalchemy import text
+
+from effactor import ActorSystem, Do, free_call, free_signal, free_thread, program
+from effactor.interpreters import Durable, Simulation, Verdict, crash_sweep, simulate
+from effactor.programs import step_key
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from sqlalchemy.orm import Session
+
+    from effactor import Program
+
+asyncpg: Any = import_module("asyncpg")
+aiosqlite: Any = import_module("aiosqlite")
+
+IN_SIMULATION = [each for each in POSTGRES if each.id != "psycopg2"]
+with_each_driver = pytest.mark.parametrize("url", [*IN_SIMULATION, *SQLITE], indirect=True)
+with_asyncpg = pytest.mark.parametrize("url", IN_SIMULATION[1:2], indirect=True)
+RUNS = "postgresql://db/runs"
+TOTAL = "SELECT sum(cents) FROM account"
+
+
+@pytest.fixture
+def shop(url: str) -> Iterator[Bank]:
+    """As at the top of a module, with a pool that a dead process could exhaust."""
+    bank = Bank(url, pool_size=1, max_overflow=0)
+    yield bank
+    asyncio.run(bank.close())
+
+
+def outside_of(bank: Bank) -> dict[str, Any]:
+    servers = [] if bank.url.startswith("sqlite") else [bank.url]
+    return {"servers": servers, "reset": partial(bank.commit, reset)}
+
+
+def sweep(bank: Bank, step: Program[Any, Any], **options: Any) -> Verdict:
+    async def added_once() -> None:
+        assert await bank.value(TOTAL) == 1, "added twice"
+
+    options = {"check": added_once, "max_downtime": 0, **outside_of(bank), **options}
+    return crash_sweep(as_main(step)(), **options)
+
+
+def passes(scenario: Callable[..., Any], **options: Any) -> None:
+    error = simulate(scenario, jitter=0, **options).error
+    if error is not None:
+        raise error
+
+
+# ---------------------------------------------------------------- the sweep
+
+
+@pytest.mark.search
+@with_each_driver
+def test_a_transaction_passes_the_sweep(shop: Bank) -> None:
+    verdict = sweep(shop, shop.transaction(add)())
+    assert verdict.ok, str(verdict)
+    assert "only the first run" not in str(verdict)
+
+
+@with_each_driver
+def test_the_same_sql_in_a_plain_call_fails_after_its_commit_and_replays(shop: Bank) -> None:
+    async def plain() -> None:
+        await shop.commit(add)
+
+    failure = sweep(shop, free_call(plain)).failure
+    assert failure is not None
+    assert "added twice" in str(failure.error)
+    assert failure.deviations[0].startswith("the process died after its `COMMIT` in ")
+    replayed = sweep(shop, free_call(plain), token=failure.token).failure
+    assert replayed is not None
+    assert replayed.deviations == failure.deviations
+
+
+@pytest.mark.parametrize("url", [IN_SIMULATION[0], SQLITE[0]], indirect=True)
+@pytest.mark.parametrize("call", [free_call, free_thread])
+def test_a_blocking_step_dies_before_its_commit_and_the_check_may_block(
+    shop: Bank, call: Callable[..., Program[Any]]
+) -> None:
+    done: list[str] = []
+
+    def marks_too_early() -> None:
+        if not done:
+            with shop.sessions.begin() as session:
+                add(session)
+                done.append("added")
+
+    def added_once() -> None:
+        with shop.sessions() as session:
+            assert session.scalar(text(TOTAL)) == 1, "never added"
+
+    failure = sweep(shop, call(marks_too_early), check=added_once, setup=done.clear).failure
+    assert failure is not None
+    assert "never added" in str(failure.error)
+    assert failure.deviations[0].startswith("the process died before its `COMMIT` in ")
+    assert "The process dies" in failure.to_html()
+
+
+@pytest.mark.parametrize("call", [free_call, free_thread])
+def test_no_finally_of_a_dead_process_writes_to_sqlite(
+    tmp_path: Path, call: Callable[..., Program[Any]]
+) -> None:
+    def run(sql: str) -> list[Any]:
+        with closing(sqlite3.connect(tmp_path / "shop.db")) as db, db:
+            return db.execute(sql).fetchall()
+
+    def step() -> None:
+        try:
+            run("INSERT INTO notes VALUES ('step')")
+        finally:
+            run("INSERT INTO notes VALUES ('finally')")
+
+    run("CREATE TABLE notes (note)")
+    crash_sweep(as_main(call(step))(), token="crash-1.2-down-0-seed-0")  # noqa: S106
+    assert run("SELECT * FROM notes") == [("step",), ("finally",)]
+
+
+@with_asyncpg
+def test_a_statement_outside_of_a_transaction_is_a_commit(shop: Bank) -> None:
+    pools: list[Any] = []
+
+    async def open_pool() -> None:
+        pools[:] = [await asyncpg.create_pool(shop.url.replace("+asyncpg", ""), min_size=0)]
+
+    async def plain() -> None:
+        await pools[0].execute("UPDATE account SET cents = cents + 1 WHERE id = 1")
+
+    failure = sweep(shop, free_call(plain), setup=open_pool).failure
+    assert failure is not None
+    assert failure.deviations[0].startswith("the process died after its `UPDATE account")
+
+
+def test_it_crashes_between_two_commands_of_redis(redis_url: str) -> None:
+    client: Any = redis.asyncio.Redis.from_url(redis_url)
+
+    async def count_once() -> None:
+        if await client.set(step_key(), 1, nx=True):
+            await client.incr("count")
+
+    async def counted() -> None:
+        assert await client.get("count") == b"1"
+
+    main = as_main(free_call(count_once))
+    failure = crash_sweep(main(), counted, servers=[redis_url], reset=client.flushdb).failure
+    assert failure is not None
+    assert failure.deviations[0].startswith("the process died after its `SET ")
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("is_blocking", [False, True])
+def test_a_server_of_setup_and_the_pool_of_its_client_survive_the_crash(is_blocking: bool) -> None:
+    keys: set[str] = set()
+    kept: dict[str, Any] = {}
+
+    async def provider(scope: Any, _receive: Any, send: Any) -> None:
+        keys.add(scope["path"])
+        await send({"type": "http.response.start", "status": 204})
+        await send({"type": "http.response.body"})
+
+    async def start_provider() -> None:
+        keys.clear()
+        server = uvicorn.Server(uvicorn.Config(provider, lifespan="off", log_config=None))
+        kept["serving"] = asyncio.create_task(server.serve())
+        kind = httpx.Client if is_blocking else httpx.AsyncClient
+        kept["client"] = kind(base_url="http://127.0.0.1:8000", verify=False, trust_env=False)
+        await asyncio.sleep(1)
+
+    def post() -> None:
+        kept["client"].post(f"/{step_key()}")
+
+    async def post_async() -> None:
+        await kept["client"].post(f"/{step_key()}")
+
+    def charged_once(outcome: Any) -> None:
+        assert outcome.value is None
+        assert len(keys) == 1
+
+    main = as_main(free_thread(post) if is_blocking else free_call(post_async))
+    verdict = crash_sweep(main(), charged_once, setup=start_provider, max_downtime=0)
+    assert verdict.ok, str(verdict)
+
+
+def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
+    async def app(_scope: Any, _receive: Any, send: Any) -> None:
+        await send({"type": "http.response.start", "status": 204})
+        await send({"type": "http.response.body"})
+
+    async def scenario() -> None:
+        server = uvicorn.Server(uvicorn.Config(app, lifespan="off", log_config=None))
+        serving = asyncio.create_task(server.serve())
+        await asyncio.sleep(86_400)
+        async with httpx.AsyncClient(verify=False, trust_env=False) as client:  # noqa: S501
+            response = await client.get("http://127.0.0.1:8000")
+        assert "02 Jan 2000" in response.headers["date"]
+        server.should_exit = True
+        await serving
+
+    passes(scenario)
+
+
+# ---------------------------------------------------------------- kill_replica
+
+
+async def kill_the_first_attempt(sim: Simulation, step: Program[Any, Any]) -> None:
+    """Kill a replica one second into a step, and let another perform it again."""
+    main = as_main(step)
+    async with (
+        ActorSystem("a") as first,
+        ActorSystem("b") as second,
+        Durable(first, RUNS, [main]) as durable,
+        Durable(second, RUNS, [main]),
+    ):
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+        sim.kill_replica(first)
+        await durable.result("r")
+
+
+@with_each_driver
+def test_a_kill_rolls_back_and_frees_the_locks_of_the_database(shop: Bank) -> None:
+    def slowly(session: Session) -> None:
+        add(session)
+        time.sleep(2)
+
+    async def step() -> None:
+        if not shop.is_async:
+            await shop.commit(slowly)
+            return
+        async with shop.sessions.begin() as session:
+            await session.run_sync(add)
+            await asyncio.sleep(2)
+
+    async def scenario(sim: Simulation) -> None:
+        await kill_the_first_attempt(sim, free_call(step))
+        assert await shop.value(TOTAL) == 1
+
+    passes(scenario, **outside_of(shop))
+
+
+@with_asyncpg
+def test_a_kill_ends_a_statement_that_waits_for_a_lock(shop: Bank) -> None:
+    async def scenario(sim: Simulation) -> None:
+        async def step() -> None:
+            await shop.commit(add)
+
+        async with shop.sessions() as session:
+            await session.run_sync(add, 10)
+            running = asyncio.create_task(kill_the_first_attempt(sim, free_call(step)))
+            await asyncio.sleep(5)
+            await session.commit()
+        await running
+        assert await shop.value(TOTAL) == 11
+
+    passes(scenario, **outside_of(shop))
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_kill_frees_the_lock_of_a_cursor_of_sqlite(tmp_path: Path, is_async: bool) -> None:
+    path = tmp_path / "shop.db"
+    with closing(sqlite3.connect(path)) as db:
+        db.executescript("CREATE TABLE t (n); INSERT INTO t VALUES (1), (2), (3)")
+
+    def step() -> None:
+        with closing(sqlite3.connect(path, isolation_level=None)) as db:
+            rows = db.execute("SELECT n FROM t")
+            time.sleep(2)
+            rows.fetchall()
+            db.execute("DELETE FROM t")
+
+    async def async_step() -> None:
+        async with aiosqlite.connect(path, isolation_level=None) as db:
+            rows = await db.execute("SELECT n FROM t")
+            await asyncio.sleep(2)
+            await rows.fetchall()
+            await db.execute("DELETE FROM t")
+
+    async def scenario(sim: Simulation) -> None:
+        await kill_the_first_attempt(sim, free_call(async_step) if is_async else free_thread(step))
+
+    passes(scenario)
+
+
+@pytest.mark.parametrize("new_lock", [threading.Lock, threading.RLock])
+def test_a_killed_thread_stops_and_frees_its_lock_and_its_pool(new_lock: Any) -> None:
+    lock = new_lock()
+    seen: list[str] = []
+
+    def work() -> None:
+        with lock:
+            seen.append("begins")
+            time.sleep(2)
+            seen.append("ends")
+
+    async def scenario(sim: Simulation) -> None:
+        async def step() -> None:
+            await asyncio.wrap_future(pool.submit(work))
+
+        with ThreadPoolExecutor(1) as pool:
+            await kill_the_first_attempt(sim, free_call(step))
+
+    threads = threading.active_count()
+    passes(scenario)
+    assert seen == ["begins", "begins", "ends"]
+    assert threading.active_count() == threads
+
+
+def test_a_kill_closes_the_sockets_of_the_replica() -> None:
+    ends: list[float] = []
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read()
+        ends.append(asyncio.get_running_loop().time())
+        writer.close()
+
+    async def step() -> None:
+        _, writer = await asyncio.open_connection("bank", 9000)
+        await asyncio.sleep(2)
+        writer.close()
+
+    async def scenario(sim: Simulation) -> None:
+        async with await asyncio.start_server(serve, "bank", 9000):
+            await kill_the_first_attempt(sim, free_call(step))
+
+    passes(scenario)
+    assert ends[0] == 1
+
+
+# ---------------------------------------------------------------- connection=
+
+
+@program
+def waiting() -> Do[object]:
+    return (yield from free_signal("go"))
+
+
+async def done(result: Any) -> Any:
+    return await result if hasattr(result, "__await__") else result
+
+
+@pytest.mark.parametrize("url", IN_SIMULATION, indirect=True)
+@pytest.mark.parametrize("kind", ["session", "connection"])
+def test_a_simulated_start_and_signal_count_from_the_commit(shop: Bank, kind: str) -> None:
+    async def scenario(sim: Simulation) -> None:
+        connection = shop.sessions() if kind == "session" else await done(shop.engine.connect())
+        async with Durable(sim.system, shop.url, [waiting]) as durable:
+            await durable.start(waiting(), id="undone", connection=connection)
+            await done(connection.rollback())
+
+            await durable.start(waiting(), id="r", connection=connection)
+            savepoint = await done(connection.begin_nested())
+            await durable.start(waiting(), id="partly undone", connection=connection)
+            await durable.signal("r", "go", "undone", connection=connection)
+            await done(savepoint.rollback())
+            with pytest.raises(LookupError, match="has no run"):
+                await durable.signal("partly undone", "go", connection=connection)
+            await asyncio.sleep(1)
+            assert await durable.runs() == []
+            await done(connection.commit())
+            assert [status.id for status in await durable.runs()] == ["r"]
+
+            await asyncio.sleep(1)
+            await durable.signal("r", "go", "kept", connection=connection)
+            await done(connection.commit())
+            await asyncio.sleep(1)
+            assert (await durable.status("r")).state == "succeeded"
+            assert await durable.result("r") == "kept"
+        await done(connection.close())
+
+    passes(scenario, **outside_of(shop))
+
+
+@with_asyncpg
+def test_a_simulation_follows_asyncpg_and_refuses_what_it_cannot(shop: Bank) -> None:
+    url = shop.url.replace("+asyncpg", "")
+
+    async def scenario(sim: Simulation) -> None:
+        async with Durable(sim.system, url, [waiting]) as durable, AsyncExitStack() as stack:
+            start = partial(durable.start, waiting(), id="r")
+            own = await asyncpg.connect(url)
+            other = await asyncpg.connect(url.replace("/bank", "/postgres"))
+            stack.push_async_callback(own.close)
+            stack.push_async_callback(other.close)
+            with pytest.raises(TypeError, match="connection must be"):
+                await start(connection=object())
+            with pytest.raises(ValueError, match="no open transaction"):
+                await start(connection=own)
+            await other.execute("BEGIN")
+            with pytest.raises(ValueError, match="add its URL to servers="):
+                await start(connection=other)
+            await own.execute("BEGIN")
+            await start(connection=own)
+            await own.execute("COMMIT")
+            assert [status.id for status in await durable.runs()] == ["r"]
+
+    passes(scenario, servers=[url])
+
+
+@with_asyncpg
+@pytest.mark.parametrize("is_atomic", [True, False])
+def test_a_crash_never_parts_a_row_from_the_run_of_its_transaction(
+    shop: Bank, is_atomic: bool
+) -> None:
+    main = as_main(free_call(int))
+
+    async def client(durable: Durable) -> None:
+        async with shop.sessions.begin() as session:
+            is_new = await session.scalar(text(TOTAL)) == 0
+            assert is_new == (await durable.runs() == []), "parted"
+            if is_new:
+                await session.run_sync(add)
+                await durable.start(main(), id="r", connection=session if is_atomic else None)
+
+    verdict = crash_sweep(client, programs=[main], orders=1, **outside_of(shop))
+    assert ("parted" in str(verdict)) is not is_atomic
+    assert verdict.ok is is_atomic, str(verdict)
