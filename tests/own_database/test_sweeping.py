@@ -115,7 +115,7 @@ def test_a_blocking_step_dies_before_its_commit_and_the_check_may_block(
     assert failure is not None
     assert "never added" in str(failure.error)
     assert failure.deviations[0].startswith("the process died before its `COMMIT` in ")
-    assert "The process dies" in failure.to_html()
+    assert "The process dies" in failure.html()
 
 
 @pytest.mark.parametrize("call", [free_call, free_thread])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal, NoReturn, TypeAlias
@@ -31,6 +32,9 @@ WITHOUT_TLS: Final = (
     "the simulator must read the requests, so it cannot use TLS; connect to the test server "
     "without it"
 )
+
+_DRIVER: Final = re.compile(r"\+\w+(?=://)")
+"""SQLAlchemy adds it to the scheme. With an underscore, `urlsplit` would find no scheme."""
 
 _EXAMPLES: Final = '"postgresql://user:password@localhost/shop" or "redis://localhost:6379/0"'
 
@@ -124,12 +128,12 @@ def _parse(argument: str, url: object) -> ServerUrl:
         got = type(url).__name__
         _refuse(TypeError(f"{argument} must be a URL as text, such as {_EXAMPLES}, got a {got}"))
     try:
-        parts = urlsplit(url)
+        parts = urlsplit(_DRIVER.sub("", url))
         port = parts.port
     except ValueError:
         advice = "name one host, and percent-encode special characters of the password"
         _refuse(ValueError(f"{argument} has no valid host and port; {advice}"))
-    scheme = parts.scheme.partition("+")[0]  # SQLAlchemy adds the driver
+    scheme = parts.scheme
     if scheme == "sqlite":
         _refuse(ValueError(f"{argument} is SQLite, which runs without any setting; leave it out"))
     if scheme not in _KINDS or "://" not in url:

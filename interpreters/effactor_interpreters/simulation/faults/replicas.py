@@ -40,8 +40,6 @@ from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
-from effactor_interpreters.simulation.sandbox.guard import current_campaign
-from effactor_interpreters.simulation.sandbox.threads import sqlite_locks
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -182,7 +180,6 @@ class Replicas:
             name = f"{system.name}#{earlier + 1}" if earlier else system.name
             self.processes[system] = ReplicaProcess(system, name, {})
             self._participants.replicas[system] = False
-            sqlite_locks.install(current_campaign().patches)
         return self.processes[system]
 
     def named(self, name: str) -> ReplicaProcess | None:
