@@ -40,6 +40,7 @@ from benchmarks import (
     tables,
     tells,
     topics,
+    transactions,
 )
 from benchmarks.measuring import FULL, QUICK, Effort, Row, table
 
@@ -68,6 +69,7 @@ TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
         durable,
         busy_runs,
         on_postgres,
+        transactions,
         checkpoints,
         on_temporal,
         run_pages,

@@ -121,3 +121,28 @@ async def on_postgres(url: str, form: str) -> AsyncGenerator[Workflows]:
             )
     finally:
         DBOS.destroy()
+
+
+@asynccontextmanager
+async def transactions(
+    url: str, engine: object, function: Callable[[Any], int]
+) -> AsyncGenerator[Callable[[int], Awaitable[int]]]:
+    """Give a workflow of so many transactions, each of which calls a function of the session."""
+    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "CRITICAL"})
+    datasource = import_module("dbos").SQLAlchemyDatasource.create(url, engine=engine)
+
+    def in_session() -> int:
+        return function(datasource.sql_session())
+
+    def save_up(steps: int) -> int:
+        for _ in range(steps):
+            step()
+        return steps
+
+    step = datasource.transaction(isolation_level="READ COMMITTED")(in_session)
+    workflow = DBOS.workflow()(save_up)
+    DBOS.launch()
+    try:
+        yield lambda steps: asyncio.to_thread(workflow, steps)
+    finally:
+        DBOS.destroy()

@@ -91,7 +91,7 @@ suppress_warnings = ["ref.python"]
 _elsewhere = [
     *sys.stdlib_module_names,
     *("hypothesis", "returns", "st", "typing_extensions"),
-    *("langchain_core", "opentelemetry", "pydantic", "pydantic_ai", "temporalio"),
+    *("langchain_core", "opentelemetry", "pydantic", "pydantic_ai", "sqlalchemy", "temporalio"),
 ]
 _bare = [
     *(*vars(typing), *vars(collections.abc)),
@@ -99,6 +99,7 @@ _bare = [
     *("AbstractAgent", "AgentRunResult", "UserContent", "ContextVar", "MeterProvider"),
     *("Client", "datetime", "timedelta", "tzinfo"),
     *("CancelledError", "PathLike", "TracerProvider", "UnionType", "deque"),
+    *("async_sessionmaker", "sessionmaker"),
 ]
 # Private bases of public classes, and the types of what only interpreters read.
 _private = [
@@ -120,6 +121,7 @@ _private = [
     ),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RealServers", "RunOptions"),
     *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
+    *("_AsyncDecorator", "_Decorator"),
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [
@@ -147,7 +149,7 @@ nitpick_ignore_regex = [
 _public_modules = (
     *("programs", "schedules", "coordination", "actors", "topics", "streams", "events", "errors"),
     *("interpreters", "faults", "traces", "testing", "middleware", "agents"),
-    *("flow", "moa", "stream_agents", "compat.messaging", "compat.autogen"),
+    *("flow", "moa", "sqlalchemy", "stream_agents", "compat.messaging", "compat.autogen"),
 )
 
 

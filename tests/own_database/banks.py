@@ -16,6 +16,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_co
 from sqlalchemy.util import await_only
 from waiting import until
 
+from effactor import ActorSystem
 from effactor.sqlalchemy import transaction
 
 if TYPE_CHECKING:
@@ -56,6 +57,11 @@ def reset(session: Session) -> None:
     Base.metadata.create_all(session.connection())
     session.execute(text("DELETE FROM account"))
     session.execute(text("INSERT INTO account VALUES (1, 0), (2, 0)"))
+
+
+async def in_a_system(body: Program[Any]) -> Any:
+    async with ActorSystem() as system:
+        return await system.run_free(body)
 
 
 @dataclass

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faulty_network import FaultyNetwork
 from lives import as_main, life, process
+from own_database.banks import in_a_system
 from own_database.banks import POSTGRES, SQLITE, Bank, Gate, add, on_one, on_postgres, opened
 from postgres_node import PASSWORD, USER
 from sqlalchemy import event, text
@@ -92,7 +93,7 @@ async def test_transactions_inside_of_one_step_have_a_record_each(
     deposit = bank.transaction(add)
 
     async def deposit_twice() -> list[int]:
-        return [await run_free(deposit(1)), await run_free(deposit(1))]
+        return [await in_a_system(deposit(1)), await in_a_system(deposit(1))]
 
     await crash_after_first_step(free_call(deposit_twice), journal)
     assert await life(free_call(deposit_twice), path=journal) == [1, 2]
@@ -215,7 +216,7 @@ async def test_without_a_durable_run_a_lost_answer_is_an_error(bank: Bank) -> No
     async with network.open() as url, opened(url) as remote:
         network.hold_answer("COMMIT\0").lose()
         with pytest.raises(DBAPIError):
-            await run_free(remote.transaction(add)())
+            await in_a_system(remote.transaction(add)())
     assert await bank.cents() == 1
 
 
@@ -270,7 +271,7 @@ async def test_a_deadlock_is_tried_again_also_without_a_durable_run(bank: Bank) 
         add(session, 1, 3 - first)
 
     step = bank.transaction(add_to_both)
-    running = asyncio.ensure_future(run_free(gather([step(1), step(2)])))
+    running = asyncio.ensure_future(in_a_system(gather([step(1), step(2)])))
     await until(lambda: all(gate.is_reached.is_set() for gate in gates.values()))
     for gate in gates.values():
         gate.is_open.set()
@@ -310,7 +311,7 @@ async def test_conflicts_are_not_tried_for_ever(
         session.execute(text("DO 'BEGIN RAISE serialization_failure; END'"))
 
     with pytest.raises(DBAPIError, match="serialization_failure"):
-        await run_free(bank.transaction(conflict)())
+        await in_a_system(bank.transaction(conflict)())
 
 
 async def test_concurrent_first_steps_create_the_table_once(bank: Bank, journal: Path) -> None:

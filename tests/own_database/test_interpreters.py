@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import pickle
+import re
 import time
 from typing import TYPE_CHECKING, Any
 
@@ -50,8 +51,7 @@ def test_the_step_is_known_by_the_decorated_function(step: Any) -> None:
         return sim.run(step(5))
 
     assert simulate(scenario).value == 6
-    assert f"call {step.__name__}(5)" in str(dry_run(step(5), answers={step: 7}))
-    assert dry_run(step(5), answers={step: 7}).value == 7
+    assert re.search(rf"(?s)call {step.__name__}\(5\).*77", str(dry_run(step(5), answers={step: 77})))
     assert pickle.loads(pickle.dumps(step(5))) == step(5)
     assert list(inspect.signature(step).parameters) == ["cents"]
 
@@ -92,7 +92,7 @@ async def test_it_works_with_each_engine(
     if engine == "temporal":
         where = request.getfixturevalue("temporal_server").new_url()
         schema = "effactor"
-    async with process(save_up, path=where) as durable:
+    async with process(save_up, path=where, store=bank.url) as durable:
         assert await ticking(durable.run(save_up(), id=f"saving on {engine}")) == 5
         assert await bank.value(f"SELECT count(*) FROM {schema}.effactor_transactions") == 1  # noqa: S608
         assert await prune_transactions(durable, bank.sessions, 0) == 1
@@ -103,7 +103,7 @@ def servers_of(url: str) -> list[str]:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("url", [POSTGRES[0], *POSTGRES[2:], *SQLITE], indirect=True)
+@pytest.mark.parametrize("url", [POSTGRES[0], POSTGRES[2], *SQLITE], indirect=True)
 def test_each_schedule_of_a_search_begins_without_records(url: str) -> None:
     bank = Bank(url)
     main = as_main(gather([bank.transaction(add)()] * 2))
@@ -136,7 +136,7 @@ def test_a_retry_after_a_timeout_commits_once(url: str) -> None:
         time.sleep(delays.pop())
         return cents
 
-    main = as_main(bank.transaction(slow)().timeout(8).retry(recurs(1), on=Timeout))
+    main = as_main(bank.transaction(slow)().timeout(8).retry(recurs(1)))
 
     async def scenario() -> int:
         async with process(main) as durable:

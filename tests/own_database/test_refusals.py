@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from lives import as_main, let_fail, process
+from own_database.banks import in_a_system
 from own_database.banks import POSTGRES, SQLITE, Account, Bank, add, on_one, on_sqlite, opened
 from sqlalchemy import event, select, text
 from sqlalchemy.exc import IntegrityError
@@ -68,7 +69,7 @@ async def test_a_function_that_ends_its_transaction_commits_nothing(
         with pytest.raises(RuntimeError, match=f"deposit: nothing was committed, .* {words}"):
             await durably(step(number), journal, str(number))
         with pytest.raises(RuntimeError, match=words):
-            await run_free(step(number))
+            await in_a_system(step(number))
         assert await bank.cents() == 0
 
 
@@ -78,7 +79,7 @@ async def test_a_rollback_behind_the_session_is_noticed(bank: Bank, journal: Pat
         add(session)
 
     with pytest.raises(RuntimeError, match="has ended its transaction"):
-        await durably(bank.transaction(deposit)(), journal)
+        await durably(bank.transaction(add)(0).then(bank.transaction(deposit)()), journal)
     assert await bank.cents() == 0
 
 
@@ -104,7 +105,7 @@ async def test_a_first_savepoint_does_not_commit_on_sqlite(bank: Bank, journal: 
     with pytest.raises(KeyError):
         await durably(bank.transaction(deposit)(), journal)
     with pytest.raises(KeyError):
-        await run_free(bank.transaction(deposit)())
+        await in_a_system(bank.transaction(deposit)())
     assert await bank.cents() == 0
 
 
@@ -123,7 +124,7 @@ async def test_a_result_with_an_orm_object_commits_nothing(bank: Bank, journal: 
     with pytest.raises(TypeError, match=words):
         await durably(bank.transaction(deposit)(), journal)
     with pytest.raises(TypeError, match=words):
-        await run_free(bank.transaction(deposit)())
+        await in_a_system(bank.transaction(deposit)())
     assert await bank.cents() == 0
 
 
@@ -148,7 +149,7 @@ async def test_an_engine_in_autocommit_is_refused(bank: Bank, journal: Path) -> 
     derived = bank.new_sessions()
     derived.configure(bind=bank.engine.execution_options(isolation_level="AUTOCOMMIT"))
     with pytest.raises(ValueError, match="AUTOCOMMIT"):
-        await run_free(bank.transaction(add, derived)())
+        await in_a_system(bank.transaction(add, derived)())
     assert await bank.cents() == 0
 
 
@@ -172,13 +173,13 @@ async def test_a_second_bind_is_refused_when_it_is_used(bank: Bank, journal: Pat
             await durably(bank.transaction(open_account, sessions)(), journal)
         sessions.configure(bind=None)
         with pytest.raises(ValueError, match="the sessionmaker has no engine of its own"):
-            await run_free(bank.transaction(open_account, sessions)())
+            await in_a_system(bank.transaction(open_account, sessions)())
     assert await bank.cents() == 0
 
 
 @on_one
 async def test_without_a_durable_run_no_table_is_created(bank: Bank) -> None:
-    assert await run_free(bank.transaction(add)(cents=5)) == 5
+    assert await in_a_system(bank.transaction(add)(cents=5)) == 5
     assert await bank.value("SELECT group_concat(name) FROM sqlite_master") == "account"
 
 

@@ -1,0 +1,91 @@
+"""A `@transaction` step, and a transaction of DBOS's `SQLAlchemyDatasource`, on one Postgres.
+
+Both run the same `UPDATE` in a `def`, through psycopg, at READ COMMITTED, and keep their runs in
+the same database. Processor time is that of the process and of the server together.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from importlib import import_module
+from importlib.util import find_spec
+from itertools import count
+from typing import Final
+
+from sqlalchemy import Engine, create_engine, text
+from sqlalchemy.orm import Session, sessionmaker
+
+from benchmarks.durable import MILLI, OURS, at_once, in_a_loop, in_a_process
+from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.on_postgres import SETTINGS, Server, support
+from effactor import ActorSystem, Do, program
+from effactor.interpreters import Durable
+from effactor.sqlalchemy import transaction
+
+TOPIC = "transactions"
+
+DBOS: Final = "DBOS"
+STEPS: Final = 200
+TARGET: Final = 2
+
+_ADD: Final = text("UPDATE account SET cents = cents + 1 RETURNING cents")
+
+
+def add(session: Session) -> int:
+    return int(session.scalar(_ADD))
+
+
+@asynccontextmanager
+async def _ours(url: str, engine: Engine) -> AsyncGenerator[Callable[[int], Awaitable[int]]]:
+    step = transaction(sessionmaker(engine))(add)
+
+    @program
+    def save_up(steps: int) -> Do[int]:
+        for _ in range(steps):
+            yield from step()
+        return steps
+
+    ids = map(str, count())
+    async with ActorSystem() as system, Durable(system, url, [save_up]) as durable:
+        yield lambda steps: durable.run(save_up(steps), id=next(ids))
+
+
+async def _cost_of(side: str, server: Server) -> float:
+    """Return the processor time of one step."""
+    engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
+    with engine.begin() as connection:
+        connection.execute(text("CREATE TABLE account AS SELECT 0 AS cents"))
+    if side == OURS:
+        opened = _ours(server.url, engine)
+    else:
+        opened = import_module("benchmarks.with_dbos").transactions(server.url, engine, add)
+    async with opened as run:
+        await at_once(run, 1, 20)  # opens the connections, and prepares the statements
+        cost = await server.cost(at_once(run, 1, STEPS))
+    with engine.connect() as connection:
+        if connection.scalar(text("SELECT cents FROM account")) != 20 + STEPS:
+            raise AssertionError(f"{side} has not committed each step once")
+    engine.dispose()
+    return cost / STEPS
+
+
+async def rows(effort: Effort) -> list[Row]:
+    sides = [OURS, DBOS]
+    if find_spec("dbos") is None:
+        way_out = "`make bench` brings it"
+        print(f"dbos is not installed: its row is left out; {way_out}", file=sys.stderr)
+        sides = [OURS]
+    comparison = Comparison({side: [] for side in sides}, {})
+    with support("postgres_node").new_postgres(settings=SETTINGS) as node:
+        for _ in range(effort.times(3)):
+            for side in sides:
+                server = Server(node.new_database(), node.process.pid)
+                comparison.samples[side].append(in_a_process(in_a_loop, _cost_of, side, server))
+    what = f"a @transaction, in one run of {STEPS}"
+    made = [Row(TOPIC, what, comparison.seconds(OURS) * MILLI, "ms", "of CPU")]
+    if DBOS in sides:
+        detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
+        made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
+    return made
