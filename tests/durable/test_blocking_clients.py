@@ -16,8 +16,8 @@ from waiting import eventually, until
 
 from effactor import Do, Program, free_call, free_signal, free_thread, program
 from effactor.errors import RunStuck
+from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
-from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -140,7 +140,7 @@ def test_a_sweep_loses_the_answer_of_a_step_that_is_retried_on_an_exception() ->
     def check() -> None:
         attempts.extend(provider.attempts)
 
-    crash_sweep(main(), setup=lambda: Provider.__init__(provider), check=check)
+    assert crash_sweep(main(), check, setup=lambda: Provider.__init__(provider)).ok
     assert 2 in attempts
 
 
@@ -207,7 +207,7 @@ async def test_a_run_that_returns_a_program_is_stuck_with_that_cause(engine: Eng
 
 @on_engines("simulated")
 async def test_a_program_inside_of_a_result_is_named_as_one(engine: Engine) -> None:
-    with pytest.raises(RunStuck, match='a program cannot be stored; .* write "yield from"'):
+    with pytest.raises(RunStuck, match=r'a program cannot be stored; .* write "yield from"'):
         await engine.finish(returns_a_list_of_steps)
 
 

@@ -22,8 +22,7 @@ from lives import Engine
 
 from effactor import Do, free_call, free_signal, free_sleep, free_thread, program, pure
 from effactor.errors import EscapedEffect
-from effactor.interpreters import Simulation, simulate
-from effactor.testing import crash_sweep
+from effactor.interpreters import Simulation, crash_sweep, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -202,8 +201,9 @@ def test_a_simulation_notices_the_use_of_an_open_socket() -> None:
 def test_a_sweep_notices_the_use_of_an_open_database() -> None:
     with closing(sqlite3.connect(":memory:")) as connection:
         actions[:] = [lambda: connection.execute("SELECT 1")]
-        with pytest.raises(Exception, match="briefly uses a connection"):
-            crash_sweep(briefly(), check=lambda: True)
+        failure = crash_sweep(briefly(), lambda: True).failure
+    assert failure is not None
+    assert "briefly uses a connection" in str(failure.error)
 
 
 def test_a_simulation_blames_no_import_log_or_library(import_module: Callable[[], object]) -> None:

@@ -82,7 +82,7 @@ class Client:
 
 @pytest.mark.parametrize("function", [fetch, partial(fetch), Client()])
 def test_an_async_def_is_refused_at_once(function: Any) -> None:
-    with pytest.raises(TypeError, match="is an async def, .* use free_call"):
+    with pytest.raises(TypeError, match=r"is an async def, .* use free_call"):
         _ = free_thread(function)
 
 

@@ -89,5 +89,5 @@ def test_a_block_catches_the_last_defect(interpreter: Interpreter) -> None:
 
 @pytest.mark.parametrize("on", [(), [KeyError], KeyError(), (KeyError, int)])
 def test_anything_but_exception_classes_is_refused(on: Any) -> None:
-    with pytest.raises(TypeError, match="retry: on: .*exception class"):
+    with pytest.raises(TypeError, match=r"retry: on: .*exception class"):
         _ = free_call(call).retry(1, on=on)

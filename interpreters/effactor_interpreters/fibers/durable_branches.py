@@ -30,7 +30,7 @@ class ErrorJudge(Protocol):
         """Learn that the program has caught an error."""
 
     def made_defect(self, defect: BaseException, position: str) -> None:
-        """Learn of a defect of `or_defect` or `retry`. The *position* is after a retry, or empty."""
+        """Learn of a defect of `or_defect` or `retry`. *position* is after a retry, or empty."""
 
     def repeats_attempt(self, position: str) -> bool:
         """Tell whether an operator has granted one more attempt to the `retry` that ends here."""

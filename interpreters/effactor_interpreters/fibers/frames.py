@@ -174,7 +174,7 @@ def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any,
 
 
 def _last_defect(fiber: Fiber, node: DefectOfAttempt, frames: Frame) -> tuple[Any, Frame]:
-    """End a `retry` with a defect. A durable run holds it back, although the retry has caught it."""
+    """End a `retry` with a defect. A durable run holds it back, although it was caught."""
     if _is_granted_an_attempt(fiber):
         return _granted_attempt(node.attempt), frames
     if fiber.branch is not None:

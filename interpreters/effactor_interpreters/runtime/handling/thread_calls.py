@@ -76,7 +76,7 @@ class ThreadCalls(Part):
             if future.cancel():
                 del self._unfinished[future]
             else:
-                future.add_done_callback(partial(self._log_late_end, _described(name)))
+                future.add_done_callback(partial(context.run, self._log_late_end, name))
             raise
         del self._unfinished[future]
         if isinstance(outcome, Died):
@@ -98,7 +98,8 @@ class ThreadCalls(Part):
             2 * size,
         )
 
-    def _log_late_end(self, what: str, future: Future[_Outcome]) -> None:
+    def _log_late_end(self, name: str, future: Future[_Outcome]) -> None:
+        what = _described(name)
         del self._unfinished[future]
         outcome = future.result()
         late = "after its program had stopped waiting for it"

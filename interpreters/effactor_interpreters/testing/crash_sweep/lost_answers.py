@@ -51,7 +51,7 @@ def _is_retried(loss: Loss, attempt: RetryAttempt[Any, Any, Any]) -> bool:
         return attempt.takes(loss.defect, is_defect=False)
     if isinstance(loss, FailedWith):
         return attempt.takes(loss.error, is_defect=False)
-    return attempt.takes(Timeout(_TEXT, 0.0), is_defect=False)
+    return attempt.takes(Timeout(0.0, _TEXT), is_defect=False)
 
 
 def _error_of(classes: tuple[type[BaseException], ...]) -> BaseException:
