@@ -15,8 +15,9 @@ from redis.asyncio import BlockingConnectionPool, Redis
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
+from effactor import Do, free_sleep, program
 from effactor.errors import EscapedEffect
-from effactor.interpreters import explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -233,3 +234,16 @@ def test_psycopg2_is_refused_with_a_line_that_names_asyncpg(url: str) -> None:
     error = simulate(lambda: import_module("psycopg2").connect(url), servers=[url]).error
     assert isinstance(error, EscapedEffect)
     assert "asyncpg" in error.advice
+
+
+def test_a_statement_in_the_body_of_a_program_is_refused(url: str, psycopg: Any) -> None:
+    @program
+    def book(connection: Any) -> Do[None]:
+        connection.execute("SELECT 1")
+        yield from free_sleep(1)
+
+    def scenario(sim: Simulation) -> None:
+        with closing(psycopg.connect(url)) as connection:
+            sim.run(book(connection))
+
+    assert "book uses a connection" in str(simulate(scenario, servers=[url]).error)

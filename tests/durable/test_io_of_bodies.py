@@ -23,6 +23,7 @@ from lives import Engine
 from effactor import Do, free_call, free_signal, free_sleep, free_thread, program, pure
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, crash_sweep, simulate
+from effactor.streams import stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -78,6 +79,10 @@ def start_process() -> None:
 
 def read_file() -> None:
     Path(os.devnull).read_bytes()
+
+
+def open_file() -> None:
+    open(os.devnull, "rb").close()  # noqa: PTH123
 
 
 def log_to_a_socket() -> None:
@@ -180,7 +185,7 @@ async def test_imports_logs_finalizers_and_files_are_not_blamed(
 # ------------------------------------------------------------ in tests
 
 
-@pytest.mark.parametrize("action", [connect, open_database, read_file])
+@pytest.mark.parametrize("action", [connect, open_database, read_file, open_file])
 def test_io_of_a_body_fails_a_simulation_even_if_the_error_is_caught(action: Any) -> None:
     actions[:] = [action]
     error = simulate(briefly()).error
@@ -214,3 +219,11 @@ def test_a_simulation_blames_no_import_log_or_library(import_module: Callable[[]
 def test_a_simulation_blames_no_step() -> None:
     actions[:] = [connect, open_database, read_file]
     assert simulate(free_call(act).then(free_thread(act))).error is None
+
+
+def test_a_simulation_does_not_take_the_source_of_a_stream_for_a_body() -> None:
+    def lines() -> Iterator[None]:
+        read_file()
+        yield None
+
+    assert simulate(stream_of(lines()).to_list()).error is None

@@ -6,8 +6,8 @@ import inspect
 import re
 from collections.abc import Collection, Iterable
 from functools import partial
-from types import FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple, final
+from types import CodeType, FunctionType
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
@@ -23,6 +23,15 @@ if TYPE_CHECKING:
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
     from effactor_interpreters.storage.values import Values
+
+
+class AnyFunction(Protocol):
+    """All that mypy knows of the items of `[order, refund]`, if their parameters differ."""
+
+    @property
+    def __code__(self) -> CodeType:
+        """Its code."""
+        ...
 
 
 class ProgramCall(NamedTuple):
@@ -65,7 +74,7 @@ class Programs:
             sweep sets them, because after its `upgrade` the client still calls the old functions.
     """
 
-    def __init__(self, where: str, programs: Iterable[Callable[..., Any]], values: Values) -> None:
+    def __init__(self, where: str, programs: Iterable[object], values: Values) -> None:
         check_type(where, "programs", programs, Iterable, "a list of functions with @program")
         self.values: Values = values
         self.users: WeakKeyDictionary[CoordinationHandle, str] = WeakKeyDictionary()

@@ -46,8 +46,7 @@ def find_unstable_call(bodies: Iterable[FunctionType]) -> UnstableCall | None:
             if not read.is_called:
                 continue
             called = function.__globals__.get(read.variable)
-            is_plain = type(called) is FunctionType and not read.attributes
-            if is_plain and is_users(called.__code__.co_filename):
+            if type(called) is FunctionType and is_users(called.__code__.co_filename):
                 if called not in functions:
                     functions.append(called)
                 continue

@@ -93,21 +93,23 @@ def body_frame(innermost: FrameType) -> FrameType | None:
             return None
         if module.startswith(_INTERPRETERS):
             if not module.startswith(_SIMULATED_IO):
-                return _called_body(foreign) if module in _CALLERS_OF_BODIES else None
+                return _called_body(frame, foreign) if module in _CALLERS_OF_BODIES else None
         elif not module.startswith("effactor."):
             foreign.append(frame)
         frame = frame.f_back
     return None
 
 
-def _called_body(foreign: list[FrameType]) -> FrameType | None:
-    # A do-block may delegate to generators without `@program`. The innermost has the line.
-    generators = list(takewhile(_is_generator, reversed(foreign)))
-    if generators:
-        return generators[-1]
-    if foreign and current_scope.get() is PROGRAM_BODY:
-        return foreign[-1]
-    return None
+def _called_body(engine: FrameType, foreign: list[FrameType]) -> FrameType | None:
+    if not foreign:
+        return None
+    outermost = foreign[-1]
+    # Only a do-block is resumed by the engine itself; the generator of a stream's source is not.
+    if outermost.f_back is engine and _is_generator(outermost):
+        # It may delegate to generators without `@program`. The innermost has the line.
+        *_, innermost = takewhile(_is_generator, reversed(foreign))
+        return innermost
+    return outermost if current_scope.get() is PROGRAM_BODY else None
 
 
 def _is_generator(frame: FrameType) -> bool:

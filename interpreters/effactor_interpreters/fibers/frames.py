@@ -176,7 +176,7 @@ def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any,
 def _last_defect(fiber: Fiber, node: DefectOfAttempt, frames: Frame) -> tuple[Any, Frame]:
     """End a `retry` with a defect. A durable run holds it back, although it was caught."""
     if _is_granted_an_attempt(fiber):
-        return _granted_attempt(node.attempt), frames
+        return _granted_attempt(node.taken_by), frames
     if fiber.branch is not None:
         fiber.branch.judge.made_defect(node.defect, fiber.branch.next_position)
     return FlatMap(Pure(node.defect), _raise), frames

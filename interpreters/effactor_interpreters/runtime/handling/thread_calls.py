@@ -20,7 +20,6 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from contextvars import copy_context
-from functools import partial
 from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Final, final
 
@@ -76,7 +75,8 @@ class ThreadCalls(Part):
             if future.cancel():
                 del self._unfinished[future]
             else:
-                future.add_done_callback(partial(context.run, self._log_late_end, name))
+                # In its context, which has the key and the trace of the step.
+                future.add_done_callback(lambda _: context.run(self._log_late_end, name, future))
             raise
         del self._unfinished[future]
         if isinstance(outcome, Died):

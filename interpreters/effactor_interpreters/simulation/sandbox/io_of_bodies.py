@@ -32,6 +32,8 @@ def refuse_in_body(action: str, caller: FrameType | None = None) -> None:
 
 def _is_opened_by_user(caller: FrameType) -> bool:
     """Libraries load their own files on first use, such as time zones. That has no effect."""
+    if "open" not in caller.f_code.co_names and is_users(caller.f_code.co_filename):
+        return False  # it has called a library that is written in C, which has no frames
     while module_of(caller).partition(".")[0] == "pathlib" and caller.f_back is not None:
         caller = caller.f_back
     return is_users(caller.f_code.co_filename)
