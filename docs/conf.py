@@ -120,6 +120,7 @@ _private = [
     ),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RealServers", "RunOptions"),
     *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
+    "AnyFunction",
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [

@@ -15,7 +15,7 @@ from redis.asyncio import BlockingConnectionPool, Redis
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
-from effactor import Do, free_sleep, program
+from effactor import Do, free_sleep, free_thread, program
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, explore, simulate
 
@@ -243,7 +243,7 @@ def test_a_statement_in_the_body_of_a_program_is_refused(url: str, psycopg: Any)
         yield from free_sleep(1)
 
     def scenario(sim: Simulation) -> None:
-        with closing(psycopg.connect(url)) as connection:
+        with closing(sim.run(free_thread(psycopg.connect, url))) as connection:
             sim.run(book(connection))
 
     assert "book uses a connection" in str(simulate(scenario, servers=[url]).error)

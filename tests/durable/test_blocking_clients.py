@@ -119,7 +119,7 @@ async def test_the_last_defect_starts_no_outer_finalizer_until_the_run_is_failed
 
 @with_provider
 async def test_a_deployment_may_replace_free_call_by_free_thread(engine: Engine) -> None:
-    def waiting(call: Callable[..., Program[int]]) -> Any:
+    def waiting(call: Callable[..., Program[Any]]) -> Any:
         return as_main(call(charge, 1).then(free_signal("go")).then(call(charge, 2)))
 
     await engine.suspend(waiting(free_call))

@@ -10,7 +10,7 @@ from every_interpreter import Interpreter, in_every_interpreter
 from effactor import Do, Program, fail, free_call, program
 from effactor.errors import Timeout
 from effactor.programs import Died, FailedWith, never
-from effactor.schedules import recurs
+from effactor.schedules import Schedule, recurs
 
 errors: list[Exception] = []
 
@@ -68,7 +68,7 @@ def test_a_timeout_is_retried_if_it_is_named(interpreter: Interpreter) -> None:
 
 @in_every_interpreter
 def test_the_schedule_gets_the_exception(interpreter: Interpreter) -> None:
-    schedule = recurs(5).while_(lambda error: str(error) == "busy")
+    schedule: Schedule[object] = recurs(5).while_(lambda error: str(error) == "busy")
     retried = free_call(call).retry(schedule, on=ConnectionError)
     with pytest.raises(ConnectionError, match="gone"):
         run(interpreter, retried, ConnectionError("busy"), ConnectionError("gone"))

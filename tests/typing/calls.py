@@ -69,7 +69,7 @@ limited = free_thread(price, "tea").timeout(1)
 assert_type(free_thread(price, "tea").retry(3, on=ConnectionError), Program[float])
 assert_type(limited.retry(exponential(1), on=(Timeout, KeyError)), Program[float, Timeout])
 assert_type(limited.retry(by_errno, on=(ConnectionError, PermissionError)), Program[float, Timeout])
-limited.retry(by_errno, on=KeyError)  # type: ignore[misc]  # pyright: ignore[reportCallIssue, reportArgumentType]
+limited.retry(3, on=int)  # type: ignore[type-var]  # pyright: ignore[reportArgumentType]
 
 
 @safe(exceptions=(ValueError,))

@@ -646,7 +646,7 @@ class Machine:
 
     def _built(self, node: object) -> None:
         """Learn of a new node of the program; its `__init__` calls this."""
-        if type(node) is Block:
+        if class_of(node) is Block:
             self._bodies[cast("Any", node).function.function] = None  # the generator function
         # At a settled event, the comparison with the journal notices a missing step instead.
         if not self.event.is_settled:
