@@ -122,6 +122,7 @@ _private = [
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RealServers", "RunOptions"),
     *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
     *("_AsyncDecorator", "_Decorator"),
+    "AnyFunction",
 ]
 # What constructors that users never call name, and aliases of literals.
 _aliases = [
