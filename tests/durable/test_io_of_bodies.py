@@ -70,7 +70,8 @@ def connect() -> None:
 
 
 def open_database() -> None:
-    sqlite3.connect(":memory:").close()
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.execute("SELECT 1")
 
 
 def start_process() -> None:
@@ -103,7 +104,9 @@ class ConnectsWhenDeleted:
 def import_module(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Callable[[], object]]:
-    (tmp_path / "connects.py").write_text("import sqlite3\nsqlite3.connect(':memory:').close()")
+    (tmp_path / "connects.py").write_text(
+        "import socket\nwith socket.socket() as s: s.connect_ex(('127.0.0.1', 1))"
+    )
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     yield lambda: importlib.import_module("connects")
     del sys.modules["connects"]

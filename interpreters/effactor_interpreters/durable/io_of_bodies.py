@@ -1,18 +1,41 @@
-"""Log the I/O of a durable program's body. It is not refused: runs that wait would be stuck."""
+"""Log the I/O of a durable program's body. It is not refused: runs that wait would be stuck.
+
+The first durable run outside of a simulation wraps the few functions that open a connection or
+start a process. A wrapper reads one context variable, and calls the function. It stays in place,
+because another library may have wrapped it in turn.
+
+Of open connections, only those of `http.client` are watched. Libraries that connect in C are not.
+
+Rejected:
+
+* An audit hook (PEP 578). Python calls it for each `id()` in the process, and cannot remove it.
+  `copy.deepcopy` then took twice as long.
+* Wrapping `socket.send`. Each write of the event loop would pay, and so would its wake-ups.
+"""
 
 from __future__ import annotations
 
+import os
+import sqlite3
+import sys
 from contextvars import ContextVar
+from functools import wraps
+from socket import socket
+from subprocess import Popen
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.fibers.body_io import OPENS_FILE, body_frame, listen_for_io
+from effactor_interpreters.fibers.body_io import OPENS_CONNECTION, USES_CONNECTION, body_frame
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from types import FrameType
 
     from effactor_interpreters.runtime.state.system import System
+
+_STARTS_PROCESS: Final = "starts a process"
+_WATCHED_MARK: Final = "__effactor_watched__"
 
 
 @final
@@ -21,10 +44,12 @@ class BodyIoLog(Part):
 
     def __init__(self) -> None:
         self._lines: set[str] = set()
-        listen_for_io(_notice)
 
-    def report(self, action: str, body: FrameType) -> None:
-        """Log what a body does, unless its line was logged before."""
+    def report(self, action: str, caller: FrameType) -> None:
+        """Log what some code does, if that is a body whose line was not logged before."""
+        body = body_frame(caller)
+        if body is None:
+            return
         line = f"line {body.f_lineno} of {body.f_code.co_filename}"
         if line not in self._lines:
             self._lines.add(line)
@@ -41,14 +66,40 @@ current_io_log: Final[ContextVar[BodyIoLog | None]] = ContextVar("effactor_io_lo
 """Is set while a durable program reacts to an event."""
 
 
-def io_log_of(system: System) -> BodyIoLog:
-    """Return the part of a system. It is attached on first use."""
-    return system.parts.find(BodyIoLog) or system.parts.attach(BodyIoLog())
+def io_log_of(system: System) -> BodyIoLog | None:
+    """Return the part of a system, attached on first use; None in a simulation, which refuses."""
+    if not system.world.reaches_servers:
+        return None
+    log = system.parts.find(BodyIoLog)
+    if log is None:
+        _watch_all()
+        log = system.parts.attach(BodyIoLog())
+    return log
 
 
-def _notice(action: str, caller: FrameType) -> None:
-    log = current_io_log.get()
-    if log is not None and action != OPENS_FILE:
-        body = body_frame(caller)
-        if body is not None:
-            log.report(action, body)
+def _watch_all() -> None:
+    from http.client import HTTPConnection  # slow to import
+
+    _watch(socket, "connect", OPENS_CONNECTION)
+    _watch(socket, "connect_ex", OPENS_CONNECTION)
+    _watch(sqlite3, "connect", OPENS_CONNECTION)
+    _watch(sqlite3.dbapi2, "connect", OPENS_CONNECTION)  # the name that SQLAlchemy uses
+    _watch(HTTPConnection, "send", USES_CONNECTION)
+    _watch(Popen, "__init__", _STARTS_PROCESS)
+    _watch(os, "system", _STARTS_PROCESS)
+
+
+def _watch(owner: object, name: str, action: str) -> None:
+    function: Callable[..., object] = getattr(owner, name)
+    if hasattr(function, _WATCHED_MARK):
+        return
+
+    @wraps(function)
+    def watched(*args: object, **kwargs: object) -> object:
+        log = current_io_log.get()
+        if log is not None:
+            log.report(action, sys._getframe())  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        return function(*args, **kwargs)
+
+    setattr(watched, _WATCHED_MARK, True)
+    setattr(owner, name, watched)

@@ -27,7 +27,6 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
-from effactor_interpreters.fibers.body_io import listen_for_io
 from effactor_interpreters.fibers.source_lines import (
     is_machinery,
 )
@@ -38,9 +37,8 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
 )
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 from effactor_interpreters.simulation.internals.patches import Patches, StableSet
-from effactor_interpreters.simulation.sandbox import network, time_and_random
+from effactor_interpreters.simulation.sandbox import io_of_bodies, network, time_and_random
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
-from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.loop import install_proxies, lend_to_tests
 from effactor_interpreters.simulation.sandbox.threads import locks, pools, sqlite_locks
 from effactor_interpreters.simulation.world.participants import current_participants
@@ -160,7 +158,7 @@ def _install(patches: Patches) -> None:
     locks.install(patches)
     pools.install(patches)
     sqlite_locks.install(patches)
-    listen_for_io(refuse_in_body)
+    io_of_bodies.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.
     loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"
     # The name of the processor: `platform` starts a process for it, the first time alone.
