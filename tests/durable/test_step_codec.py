@@ -179,7 +179,7 @@ def named(name: str) -> object:
 
 def call(function: object, **changes: object) -> object:
     content: dict[str, object] = {"function": function, "args": {"$tuple": []}, "kwargs": {}}
-    return {"Call": content | changes}
+    return {"Call": content | {"in_thread": False} | changes}
 
 
 def tell(**changes: object) -> object:

@@ -22,6 +22,7 @@ from contextvars import ContextVar
 from functools import wraps
 from socket import socket
 from subprocess import Popen
+from types import ModuleType
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.durable.performer import LOG
@@ -101,5 +102,7 @@ def _watch(owner: object, name: str, action: str) -> None:
             log.report(action, sys._getframe())  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         return function(*args, **kwargs)
 
+    if isinstance(owner, ModuleType):
+        watched.__module__ = owner.__name__  # where pickle looks for it
     setattr(watched, _WATCHED_MARK, True)
     setattr(owner, name, watched)

@@ -29,7 +29,12 @@ _CALLERS_OF_BODIES: Final = frozenset(
 # These stand in for sockets, files and drivers, so they are a part of the I/O.
 _WRAPPERS_OF_IO: Final = tuple(
     _INTERPRETERS + name
-    for name in ("simulation.sandbox", "simulation.drivers", "durable.io_of_bodies")
+    for name in (
+        "simulation.sandbox",
+        "simulation.drivers",
+        "simulation.internals.patches",
+        "durable.io_of_bodies",
+    )
 )
 _NEVER_BLAMED: Final = frozenset(
     {"importlib._bootstrap", "_frozen_importlib", "logging", "weakref"}
