@@ -2,11 +2,14 @@
 
 Both run the same `UPDATE` in a `def`, through psycopg, at READ COMMITTED, and keep their runs in
 the same database. Processor time is that of the process and of the server together.
+
+The sweeps have the default options and pools, and a check that lets them cancel the run, too.
 """
 
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from importlib import import_module
@@ -15,13 +18,15 @@ from itertools import count
 from typing import Final
 
 from sqlalchemy import Engine, create_engine, text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from benchmarks.durable import MILLI, OURS, at_once, in_a_loop, in_a_process
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, program
-from effactor.interpreters import Durable
+from effactor.interpreters import Durable, crash_sweep
+from effactor.programs import Interrupted
 from effactor.sqlalchemy import transaction
 
 TOPIC = "transactions"
@@ -29,6 +34,8 @@ TOPIC = "transactions"
 DBOS: Final = "DBOS"
 STEPS: Final = 200
 TARGET: Final = 2
+SWEPT_STEPS: Final = 5
+SWEEP_SECONDS: Final = 30
 
 _ADD: Final = text("UPDATE account SET cents = cents + 1 RETURNING cents")
 
@@ -71,6 +78,43 @@ async def _cost_of(side: str, server: Server) -> float:
     return cost / STEPS
 
 
+async def add_on_loop(session: AsyncSession) -> int:
+    return int(await session.scalar(_ADD))
+
+
+def _sweep(server: Server, kind: str) -> Row:
+    engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
+    step = transaction(sessionmaker(engine))(add)
+    if kind == "async def":
+        on_loop = create_async_engine(server.url.replace("postgresql", "postgresql+asyncpg"))
+        step = transaction(async_sessionmaker(on_loop))(add_on_loop)
+
+    @program
+    def save_up() -> Do[None]:
+        for _ in range(SWEPT_STEPS):
+            yield from step()
+
+    def reset() -> None:
+        with engine.begin() as connection:
+            connection.execute(text("CREATE TABLE IF NOT EXISTS account AS SELECT 0 AS cents"))
+            connection.execute(text("UPDATE account SET cents = 0"))
+
+    def check(outcome: object) -> bool:
+        with engine.connect() as connection:
+            cents = int(connection.scalar(text("SELECT cents FROM account")))
+        return cents == SWEPT_STEPS or (outcome == Interrupted() and cents < SWEPT_STEPS)
+
+    began = time.perf_counter()
+    used = server.processor_time()
+    verdict = crash_sweep(save_up(), check, servers=[server.url], reset=reset)
+    seconds = time.perf_counter() - began
+    if not verdict.ok:
+        raise AssertionError(str(verdict))
+    what = f"crash_sweep of {SWEPT_STEPS} of them, with {kind}"
+    detail = f"{verdict.runs} runs, {server.processor_time() - used:.3g} s of CPU"
+    return Row(TOPIC, what, seconds, "s", detail, SWEEP_SECONDS, at_least=False)
+
+
 async def rows(effort: Effort) -> list[Row]:
     sides = [OURS, DBOS]
     if find_spec("dbos") is None:
@@ -83,9 +127,13 @@ async def rows(effort: Effort) -> list[Row]:
             for side in sides:
                 server = Server(node.new_database(), node.process.pid)
                 comparison.samples[side].append(in_a_process(in_a_loop, _cost_of, side, server))
+        sweeps = [
+            in_a_process(_sweep, Server(node.new_database(), node.process.pid), kind)
+            for kind in ("def", "async def")
+        ]
     what = f"a @transaction, in one run of {STEPS}"
     made = [Row(TOPIC, what, comparison.seconds(OURS) * MILLI, "ms", "of CPU")]
     if DBOS in sides:
         detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
         made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
-    return made
+    return [*made, *sweeps]

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
+    from redis_servers import RedisServer
     from sqlalchemy.orm import Session
 
     from effactor import Program
@@ -132,9 +133,13 @@ def test_no_finally_of_a_dead_process_writes_to_sqlite(
         finally:
             run("INSERT INTO notes VALUES ('finally')")
 
+    def look_and_reset() -> None:
+        notes = [note for (note,) in run("DELETE FROM notes RETURNING note")]
+        assert notes.count("finally") <= notes.count("step")
+
     run("CREATE TABLE notes (note)")
-    crash_sweep(as_main(call(step))(), token="crash-1.2-down-0-seed-0")  # noqa: S106
-    assert run("SELECT * FROM notes") == [("step",), ("finally",)]
+    main = as_main(call(step))
+    assert crash_sweep(main(), reset=look_and_reset, cancel=False, max_downtime=0).ok
 
 
 @with_asyncpg
@@ -152,7 +157,8 @@ def test_a_statement_outside_of_a_transaction_is_a_commit(shop: Bank) -> None:
     assert failure.deviations[0].startswith("the process died after its `UPDATE account")
 
 
-def test_it_crashes_between_two_commands_of_redis(redis_url: str) -> None:
+def test_it_crashes_between_two_commands_of_redis(redis_server: RedisServer) -> None:
+    redis_url = f"{redis_server.url}/9"
     client: Any = redis.asyncio.Redis.from_url(redis_url)
 
     async def count_once() -> None:
@@ -218,6 +224,18 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
         await serving
 
     passes(scenario)
+
+
+def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
+    cache: list[None] = []
+
+    async def step() -> None:
+        if not cache:
+            cache.append(None)
+            await asyncio.sleep(1)
+
+    verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0)
+    assert "points that only the first run has passed" in str(verdict)
 
 
 # ---------------------------------------------------------------- kill_replica

@@ -190,10 +190,10 @@ class ServerLink(ABC):
     def receive(self, data: bytes, *, has_ended: bool) -> None:
         """Learn that the client has written something, or has closed the connection."""
         connections = self._server.connections
-        if connections.record.has_ended:
+        participants = connections.participants
+        if connections.record.has_ended or participants.is_killed(participants.current_process()):
             return
         # A driver's callback, as in a login, continues the work of whoever used the link last.
-        participants = connections.participants
         is_callback = participants.current_task() is None and participants.thread_caller is None
         if data and not is_callback:
             self.sender = participants.sender()

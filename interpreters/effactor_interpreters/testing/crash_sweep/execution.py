@@ -185,7 +185,7 @@ class Execution:
             raise
         except BaseException as error:  # as in `run_in`
             self.error = self._explained(error)
-        self._world.is_over = True
+        self._world.record.has_ended = True  # so no `finally` on the stack reaches a database
         if self.crashes:
             self._unwinding.enter_context(without_reports())
         raise ProcessDied
@@ -286,7 +286,7 @@ class Execution:
         try:
             await client(self._latest.durable)
         except Exception as error:
-            if self._world.is_over:
+            if self._world.record.has_ended:
                 raise  # from a `finally` of a dead process
             # A stuck run is the likelier cause: for example, it has not started its children.
             for status in await self._latest.durable.runs("stuck", limit=1):

@@ -78,7 +78,6 @@ class SweptWorld(SimulatedWorld):
     Attributes:
         disk: The file of the runs.
         observer: None while nothing is to happen to the living process.
-        is_over: Whether the trial has its result, so that only dead processes are on the stack.
     """
 
     def __init__(self, seed: int, max_steps: int, servers: RealServers) -> None:
@@ -88,7 +87,6 @@ class SweptWorld(SimulatedWorld):
         self.disk: SweptDatabase = SweptDatabase(FILE, self.record.used)
         self.databases[FILE] = self.disk
         self.observer: ProcessObserver | None = None
-        self.is_over: bool = False
 
     @contextmanager
     def observed_by(self, observer: ProcessObserver) -> Generator[None]:
@@ -103,7 +101,7 @@ class SweptWorld(SimulatedWorld):
     def step(self, *, timers: bool = True) -> bool:
         """Let the observer act after each step."""
         has_moved = super().step(timers=timers)
-        if self.is_over:
+        if self.record.has_ended:
             raise ProcessDied  # again, because a dead coroutine may have swallowed it
         if self.observer is not None:
             has_moved = self.observer.after_step(is_idle=not has_moved)
@@ -257,8 +255,8 @@ class SweptDatabase(SimulatedPostgres):
         if world.wake_ups.ready or not world.counters.steps % _STEPS_BETWEEN_TURNS:
             await asyncio.sleep(0)
         with suppress(ProcessDied):
-            if writes and world.observer is not None and not world.is_over:
+            if writes and world.observer is not None:
                 return world.observer.transact(transaction)
-            if not world.is_over:
+            if not world.record.has_ended:
                 return transaction.commit()
         return await asyncio.Future[A]()  # for ever

@@ -124,6 +124,7 @@ def _recorded(name: str, run: Callable[..., object]) -> Callable[..., object]:
         _pass_commit(threads, record, "after", commit)
         return result
 
+    method.__name__ = name  # aiosqlite's calls are known by it
     return method
 
 
@@ -146,6 +147,7 @@ def _through_cursor(name: str) -> Callable[..., object]:
             return real(connection, *args)  # The simulation's own store, which nobody else locks.
         return getattr(sqlite3.Connection.cursor(connection), name)(*args)
 
+    method.__name__ = name
     return method
 
 
