@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager
 from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
-from typing import Final
+from typing import Any, Final
 
 from sqlalchemy import Engine, create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
@@ -24,7 +24,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from benchmarks.durable import MILLI, OURS, at_once, in_a_loop, in_a_process
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.on_postgres import SETTINGS, Server, support
-from effactor import ActorSystem, Do, program
+from effactor import ActorSystem, Do, Program, program
 from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Interrupted
 from effactor.sqlalchemy import transaction
@@ -78,20 +78,32 @@ async def _cost_of(side: str, server: Server) -> float:
     return cost / STEPS
 
 
-async def add_on_loop(session: AsyncSession) -> int:
-    return int(await session.scalar(_ADD))
+def _step(number: int, sessions: Any) -> Callable[[], Program[int]]:
+    """Make a step with a name of its own: the sweep tries less in the later rounds of a loop."""
+
+    def in_thread(session: Session) -> int:
+        return add(session)
+
+    async def on_loop(session: AsyncSession) -> int:
+        return int(await session.scalar(_ADD))
+
+    function: Any = on_loop if isinstance(sessions, async_sessionmaker) else in_thread
+    function.__name__ = f"add_{number}"
+    function.__qualname__ = function.__name__
+    decorate: Any = transaction(sessions)  # its overloads need to know the kind
+    step: Callable[[], Program[int]] = decorate(function)
+    return step
 
 
 def _sweep(server: Server, kind: str) -> Row:
     engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
-    step = transaction(sessionmaker(engine))(add)
-    if kind == "async def":
-        on_loop = create_async_engine(server.url.replace("postgresql", "postgresql+asyncpg"))
-        step = transaction(async_sessionmaker(on_loop))(add_on_loop)
+    on_loop = create_async_engine(server.url.replace("postgresql", "postgresql+asyncpg"))
+    sessions = sessionmaker(engine) if kind == "def" else async_sessionmaker(on_loop)
+    steps = [_step(number, sessions) for number in range(SWEPT_STEPS)]
 
     @program
     def save_up() -> Do[None]:
-        for _ in range(SWEPT_STEPS):
+        for step in steps:
             yield from step()
 
     def reset() -> None:
@@ -107,11 +119,11 @@ def _sweep(server: Server, kind: str) -> Row:
     began = time.perf_counter()
     used = server.processor_time()
     verdict = crash_sweep(save_up(), check, servers=[server.url], reset=reset)
-    seconds = time.perf_counter() - began
+    seconds = server.processor_time() - used
     if not verdict.ok:
         raise AssertionError(str(verdict))
     what = f"crash_sweep of {SWEPT_STEPS} of them, with {kind}"
-    detail = f"{verdict.runs} runs, {server.processor_time() - used:.3g} s of CPU"
+    detail = f"of CPU, for {verdict.runs} runs; {time.perf_counter() - began:.3g} s by the clock"
     return Row(TOPIC, what, seconds, "s", detail, SWEEP_SECONDS, at_least=False)
 
 

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 import httpx
 import pytest
-import redis.asyncio
 import uvicorn
 from lives import as_main
 from own_database.banks import POSTGRES, SQLITE, Bank, add, reset
@@ -159,7 +158,7 @@ def test_a_statement_outside_of_a_transaction_is_a_commit(shop: Bank) -> None:
 
 def test_it_crashes_between_two_commands_of_redis(redis_server: RedisServer) -> None:
     redis_url = f"{redis_server.url}/9"
-    client: Any = redis.asyncio.Redis.from_url(redis_url)
+    client = import_module("redis.asyncio").Redis.from_url(redis_url)
 
     async def count_once() -> None:
         if await client.set(step_key(), 1, nx=True):

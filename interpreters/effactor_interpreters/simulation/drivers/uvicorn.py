@@ -28,7 +28,8 @@ def install(patches: Patches, uvicorn_server: Foreign) -> None:
         if server.config.limit_max_requests or server.config.callback_notify:
             await real_main_loop(server)
             return
-        changed = vars(server)[_CHANGED] = asyncio.Event()
+        changed = asyncio.Event()
+        server.__dict__[_CHANGED] = changed
         while not await server.on_tick(0):
             await changed.wait()
             changed.clear()
@@ -39,20 +40,20 @@ def install(patches: Patches, uvicorn_server: Foreign) -> None:
 
 
 def _should_exit(server: Foreign) -> object:
-    return vars(server)["should_exit"]
+    return server.__dict__["should_exit"]
 
 
 def _set_should_exit(server: Foreign, value: object) -> None:
-    vars(server)["should_exit"] = value
-    if _CHANGED in vars(server):
-        vars(server)[_CHANGED].set()
+    server.__dict__["should_exit"] = value
+    if _CHANGED in server.__dict__:
+        server.__dict__[_CHANGED].set()
 
 
 def _headers(state: Foreign) -> list[tuple[bytes, bytes]]:
     date = formatdate(time.time(), usegmt=True).encode()
-    headers: list[tuple[bytes, bytes]] = vars(state)["default_headers"]
+    headers: list[tuple[bytes, bytes]] = state.__dict__["default_headers"]
     return [(name, date if name == b"date" else value) for name, value in headers]
 
 
 def _set_headers(state: Foreign, headers: object) -> None:
-    vars(state)["default_headers"] = headers
+    state.__dict__["default_headers"] = headers
