@@ -343,6 +343,25 @@ def test_a_killed_thread_stops_and_frees_its_lock_and_its_pool(new_lock: Any) ->
     assert threading.active_count() == threads
 
 
+def test_a_kill_ends_a_system_that_the_replica_has_made() -> None:
+    seen: list[str] = []
+
+    async def work() -> None:
+        seen.append("begins")
+        await asyncio.sleep(2)
+        seen.append("ends")
+
+    async def step() -> None:
+        async with ActorSystem() as inner:
+            await inner.run_free(free_call(work))
+
+    async def scenario(sim: Simulation) -> None:
+        await kill_the_first_attempt(sim, free_call(step))
+
+    passes(scenario)
+    assert seen == ["begins", "begins", "ends"]
+
+
 def test_a_kill_closes_the_sockets_of_the_replica() -> None:
     ends: list[float] = []
 

@@ -7,6 +7,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor_interpreters.runtime.interface.consumer_groups import ConsumerGroups
+from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.parts import Reading, SetGauges
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -84,10 +85,16 @@ class Services:
         loop: AbstractEventLoop = self._system.loop
         return loop
 
+    @property
+    def is_killed(self) -> bool:
+        """Whether a simulation has killed its process. The next one has the same event loop."""
+        return self._system.closing and shutdown_of(self._system).is_killed
+
     def runs_in_this_thread(self) -> bool:
         """Tell whether the event loop runs, and in the caller's thread; after `bind`."""
         # To ask asyncio which loop runs takes much longer.
-        return self._system.thread == get_ident() and bool(self._system.loop.is_running())
+        is_here = self._system.thread == get_ident() and bool(self._system.loop.is_running())
+        return is_here and not self.is_killed
 
     def check_thread(self, what: str) -> None:
         """Raise a RuntimeError that names *what*, unless the caller runs on the event loop."""

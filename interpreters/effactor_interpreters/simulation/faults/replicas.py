@@ -1,7 +1,8 @@
 """`Replicas`: kill and pause the processes in which a `Durable` is open.
 
 Each `ActorSystem` stands for one process. Its actors and programs belong to it, the tasks that its
-`Durable` starts, and the tasks, timers and callbacks that any of these make. The tasks of the test
+`Durable` starts, and the tasks, timers and callbacks that any of these make. A system that they make,
+as an `App` does, is killed with them. The tasks of the test
 belong to no process, also where they enter a system or call its methods: they are its clients.
 
 This is the one way in which a process dies, also in a crash sweep. Its threads stop, and its
@@ -194,11 +195,11 @@ class Replicas:
 
     def killed(self) -> list[System]:
         """List the systems that were killed."""
-        return [each.system for each in self.processes.values() if each.is_killed]
+        return [system for system in self.stopped if self._participants.is_killed(system)]
 
     def down(self) -> list[str]:
         """Name the processes that are killed or paused."""
-        return [self.processes[system].name for system in self.stopped]
+        return [self.processes[system].name for system in self.stopped if system in self.processes]
 
     def has_successors(self, process: ReplicaProcess) -> bool:
         """Tell whether each of its databases has a replica in another process that lives."""
@@ -256,7 +257,17 @@ class Replicas:
         self._release(system)
         # The loop holds tasks weakly. If one were collected, its `finally` would run.
         stop.suspended += self._loop.unfinished()
-        stop.suspended += system.runs
+        self._end_system(system)
+        for inner in list(self._participants.systems):
+            if self._participants.is_killed(inner):
+                self.stopped[inner] = _Stop()
+                self._loop.hold_callbacks(inner)
+                self._end_system(inner)
+        for replica in process.states:
+            replica.kill()
+
+    def _end_system(self, system: System) -> None:
+        self.stopped[system].suspended += system.runs
         system.start_nothing_more()
         # A copy, because a crash removes actors. The children crash with their parents.
         for cell in [cell for cell in system.cells.values() if cell.parent is None]:
@@ -268,8 +279,6 @@ class Replicas:
                 run.fiber.on_end(Died(error))
         shutdown_of(system).kill()
         self._participants.systems.remove(system)  # what it waits for is no deadlock
-        for replica in process.states:
-            replica.kill()
 
     def _stop(self, process: ReplicaProcess) -> _Stop:
         """Stop a process, unless it is paused already. Its leases expire if it stays so."""
@@ -328,4 +337,4 @@ class Replicas:
         system = system_of_event(event)
         if system not in self.stopped:
             return False
-        return not (isinstance(event, MessageArrival) and self.processes[system].is_killed)
+        return not (isinstance(event, MessageArrival) and self._participants.is_killed(system))

@@ -474,6 +474,9 @@ class SimulatedWorld:
             system.cells = TrackedCells(self.footprints)
             system.dead_letters = TrackedDeadLetters(self.footprints, system.dead_letters)
             topics_of(system).routes = TrackedRoutes(self.footprints)
+        maker = self.participants.current_process()
+        if maker is not None:
+            self.participants.made_in[system] = maker
         self.participants.systems.append(system)
         first = self.participants.system
         if first is not None and system is not first:

@@ -78,6 +78,7 @@ class Participants:
             loop's thread runs.
         thread_system: In whose process that call runs.
         replicas: The systems whose processes can be killed; for each, whether it was.
+        made_in: The replica of each system that such a process has made, as an `App` does.
     """
 
     def __init__(self) -> None:
@@ -91,6 +92,7 @@ class Participants:
         self.thread_caller: str | None = None
         self.thread_system: System | None = None
         self.replicas: dict[System, bool] = {}
+        self.made_in: dict[System, System] = {}
 
     def attach(self, loop: AbstractEventLoop, path_of: Callable[[object], str]) -> None:
         """Learn of the event loop, which is made later; *path_of* names one of its tasks."""
@@ -162,11 +164,18 @@ class Participants:
     def current_process(self) -> System | None:
         """The same, if that process can be killed. It then has its own connections and threads."""
         system = self.current_system() if self.replicas else None
-        return system if system in self.replicas else None
+        return self.replica_of(system)
+
+    def replica_of(self, system: System | None) -> System | None:
+        """Return the replica in whose process a system is; None for one of the test."""
+        if system is None or system in self.replicas:
+            return system
+        return self.made_in.get(system)
 
     def is_killed(self, system: System | None) -> bool:
         """Tell whether the process of a system was killed."""
-        return system is not None and self.replicas.get(system, False)
+        replica = self.replica_of(system)
+        return replica is not None and self.replicas[replica]
 
     def cell_at(self, path: str) -> Cell | None:
         """Find the living actor of a path, in any of the systems."""

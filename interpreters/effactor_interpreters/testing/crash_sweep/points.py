@@ -160,7 +160,7 @@ class PointCounter:
 
     def _pass_call(self, text: str) -> None:
         # A crash would also stop the coroutine of a server that `setup` has started.
-        if self._world.participants.current_system() is self._process:
+        if self._world.participants.current_process() is self._process:
             self._pass_await(text, is_waiting=False)
 
     def _pass_await(self, text: str, *, is_waiting: bool) -> None:
