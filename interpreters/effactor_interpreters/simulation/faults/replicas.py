@@ -1,9 +1,9 @@
 """`Replicas`: kill and pause the processes in which a `Durable` is open.
 
 Each `ActorSystem` stands for one process. Its actors and programs belong to it, the tasks that its
-`Durable` starts, and the tasks, timers and callbacks that any of these make. A system that they make,
-as an `App` does, is killed with them. The tasks of the test
-belong to no process, also where they enter a system or call its methods: they are its clients.
+`Durable` starts, and the tasks, timers and callbacks that any of these make. A system that they
+make, as an `App` does, is killed with them. The tasks of the test belong to no process, also where
+they enter a system or call its methods: they are its clients.
 
 This is the one way in which a process dies, also in a crash sweep. Its threads stop, and its
 connections close, so that servers roll back its transactions and free its locks.
