@@ -78,7 +78,7 @@ async def _cost_of(side: str, server: Server) -> float:
     return cost / STEPS
 
 
-def _step(number: int, sessions: Any) -> Callable[[], Program[int]]:
+def _step(number: int, kind: str, sessions: Any) -> Callable[[], Program[int]]:
     """Make a step with a name of its own: the sweep tries less in the later rounds of a loop."""
 
     def in_thread(session: Session) -> int:
@@ -87,7 +87,7 @@ def _step(number: int, sessions: Any) -> Callable[[], Program[int]]:
     async def on_loop(session: AsyncSession) -> int:
         return int(await session.scalar(_ADD))
 
-    function: Any = on_loop if isinstance(sessions, async_sessionmaker) else in_thread
+    function: Any = on_loop if kind == "async def" else in_thread
     function.__name__ = f"add_{number}"
     function.__qualname__ = function.__name__
     decorate: Any = transaction(sessions)  # its overloads need to know the kind
@@ -99,7 +99,7 @@ def _sweep(server: Server, kind: str) -> Row:
     engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
     on_loop = create_async_engine(server.url.replace("postgresql", "postgresql+asyncpg"))
     sessions = sessionmaker(engine) if kind == "def" else async_sessionmaker(on_loop)
-    steps = [_step(number, sessions) for number in range(SWEPT_STEPS)]
+    steps = [_step(number, kind, sessions) for number in range(SWEPT_STEPS)]
 
     @program
     def save_up() -> Do[None]:
