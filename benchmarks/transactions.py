@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager
 from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from sqlalchemy import Engine, create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
@@ -90,8 +90,8 @@ def _step(number: int, kind: str, sessions: Any) -> Callable[[], Program[int]]:
     function: Any = on_loop if kind == "async def" else in_thread
     function.__name__ = f"add_{number}"
     function.__qualname__ = function.__name__
-    decorate: Any = transaction(sessions)  # its overloads need to know the kind
-    step: Callable[[], Program[int]] = decorate(function)
+    # The overloads of `transaction` would need to know the kind.
+    step: Callable[[], Program[int]] = cast("Any", transaction)(sessions)(function)
     return step
 
 

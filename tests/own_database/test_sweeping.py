@@ -259,7 +259,7 @@ async def kill_the_first_attempt(sim: Simulation, step: Program[Any, Any]) -> No
 def test_a_kill_rolls_back_and_frees_the_locks_of_the_database(shop: Bank) -> None:
     def slowly(session: Session) -> None:
         add(session)
-        time.sleep(2)
+        time.sleep(60)  # longer than the lease, and than SQLite waits for a lock
 
     async def step() -> None:
         if not shop.is_async:
@@ -302,7 +302,7 @@ def test_a_kill_frees_the_lock_of_a_cursor_of_sqlite(tmp_path: Path, is_async: b
     def step() -> None:
         with closing(sqlite3.connect(path, isolation_level=None)) as db:
             rows = db.execute("SELECT n FROM t")
-            time.sleep(2)
+            time.sleep(60)
             rows.fetchall()
             db.execute("DELETE FROM t")
 
