@@ -1,8 +1,12 @@
 """`Replicas`: kill and pause the processes in which a `Durable` is open.
 
 Each `ActorSystem` stands for one process. Its actors and programs belong to it, the tasks that its
-`Durable` starts, and the tasks, timers and callbacks that any of these make. The tasks of the test
-belong to no process, also where they enter a system or call its methods: they are its clients.
+`Durable` starts, and the tasks, timers and callbacks that any of these make. A system that they
+make, as an `App` does, is killed with them. The tasks of the test belong to no process, also where
+they enter a system or call its methods: they are its clients.
+
+This is the one way in which a process dies, also in a crash sweep. Its threads stop, and its
+connections close, so that servers roll back its transactions and free its locks.
 
 Both faults stop the process, so that none of its events happens. A pause ends, and a kill does not.
 Leases are not renewed in a simulation, where that would keep virtual time from skipping. Instead,
@@ -19,7 +23,7 @@ Invariants:
 
 Rejected:
 
-* A world for each process, as the crash sweep has: there, only one process lives at a time.
+* A world for each process: servers of the test, and other replicas, must outlive it.
 * Pausing by paths, as for actors: all replicas have the same paths.
 """
 
@@ -39,6 +43,8 @@ from effactor_interpreters.simulation.events.events import Firing, MessageArriva
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor_interpreters.runtime.state.replicas import (
         ExpiringLease,
         KillableReplica,
@@ -136,7 +142,9 @@ class Replicas:
         wake_ups: WakeUps,
         loop: SimulatedLoop,
         crashes: Crashes,
+        release: Callable[[System], None],
     ) -> None:
+        """*release* stops the threads of a killed process, and closes its connections."""
         self.processes: dict[System, ReplicaProcess] = {}
         self.stopped: dict[System, _Stop] = {}
         self._clock = clock
@@ -147,6 +155,7 @@ class Replicas:
         self._wake_ups = wake_ups
         self._loop = loop
         self._crashes = crashes
+        self._release = release
         # The replicas in `sim.system`. No fault hits them, but they can take over the runs of
         # others.
         self._of_scenario: dict[KillableReplica, ReplicaState] = {}
@@ -157,7 +166,7 @@ class Replicas:
         """Learn that a client enters or leaves a `Durable`. That ends a pause of its process."""
         states = self._of_scenario
         if system is not self._participants.system:
-            process = self._process_of(system)
+            process = self.process_of(system)
             # The client would wait for ever for a process that is paused.
             self.resume(process)
             states = process.states
@@ -165,11 +174,13 @@ class Replicas:
         if state == "left":
             del states[replica]
 
-    def _process_of(self, system: System) -> ReplicaProcess:
+    def process_of(self, system: System) -> ReplicaProcess:
+        """Return the process of a system, which can be killed from now on."""
         if system not in self.processes:
             earlier = sum(other.name == system.name for other in self.processes)
             name = f"{system.name}#{earlier + 1}" if earlier else system.name
             self.processes[system] = ReplicaProcess(system, name, {})
+            self._participants.replicas[system] = False
         return self.processes[system]
 
     def named(self, name: str) -> ReplicaProcess | None:
@@ -184,11 +195,11 @@ class Replicas:
 
     def killed(self) -> list[System]:
         """List the systems that were killed."""
-        return [each.system for each in self.processes.values() if each.is_killed]
+        return [system for system in self.stopped if self._participants.is_killed(system)]
 
     def down(self) -> list[str]:
         """Name the processes that are killed or paused."""
-        return [self.processes[system].name for system in self.stopped]
+        return [self.processes[system].name for system in self.stopped if system in self.processes]
 
     def has_successors(self, process: ReplicaProcess) -> bool:
         """Tell whether each of its databases has a replica in another process that lives."""
@@ -241,10 +252,22 @@ class Replicas:
         system = process.system
         self._record.note("fault", "/faults", "/faults", f"the replica {process.name} was killed")
         process.is_killed = True
+        self._participants.replicas[system] = True
         stop = self._stop(process)
+        self._release(system)
         # The loop holds tasks weakly. If one were collected, its `finally` would run.
         stop.suspended += self._loop.unfinished()
-        stop.suspended += system.runs
+        self._end_system(system)
+        for inner in list(self._participants.systems):
+            if self._participants.is_killed(inner):
+                self.stopped[inner] = _Stop()
+                self._loop.hold_callbacks(inner)
+                self._end_system(inner)
+        for replica in process.states:
+            replica.kill()
+
+    def _end_system(self, system: System) -> None:
+        self.stopped[system].suspended += system.runs
         system.start_nothing_more()
         # A copy, because a crash removes actors. The children crash with their parents.
         for cell in [cell for cell in system.cells.values() if cell.parent is None]:
@@ -256,8 +279,6 @@ class Replicas:
                 run.fiber.on_end(Died(error))
         shutdown_of(system).kill()
         self._participants.systems.remove(system)  # what it waits for is no deadlock
-        for replica in process.states:
-            replica.kill()
 
     def _stop(self, process: ReplicaProcess) -> _Stop:
         """Stop a process, unless it is paused already. Its leases expire if it stays so."""
@@ -316,4 +337,4 @@ class Replicas:
         system = system_of_event(event)
         if system not in self.stopped:
             return False
-        return not (isinstance(event, MessageArrival) and self.processes[system].is_killed)
+        return not (isinstance(event, MessageArrival) and self._participants.is_killed(system))

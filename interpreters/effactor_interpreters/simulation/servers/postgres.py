@@ -46,9 +46,10 @@ from effactor_interpreters.simulation.servers.links import (
 )
 from effactor_interpreters.simulation.servers.requests import RequestRole
 from effactor_interpreters.simulation.servers.sql_text import is_routine, short_error, short_sql
+from effactor_interpreters.simulation.world.commits import may_commit
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
@@ -58,6 +59,9 @@ T = TypeVar("T")
 
 _SEARCH_LOCK: Final = int.from_bytes(b"effactor")
 """The key of the advisory lock by which a search says that it uses a database."""
+
+CHANNEL: Final = "effactor_simulation"
+"""That of the notifications by which a watcher learns of commits."""
 
 _BLOCKERS: Final = """
 SELECT pid, pg_blocking_pids(pid) || pg_safe_snapshot_blocking_pids(pid)
@@ -78,6 +82,7 @@ class PostgresWatcher:
     """A connection of our own, for a whole campaign. Use it only outside of the simulation.
 
     Attributes:
+        database: The name of its database.
         defaults: By table, the expressions of its columns' defaults.
     """
 
@@ -86,6 +91,8 @@ class PostgresWatcher:
         self._url = url
         self._loop = asyncio.SelectorEventLoop()
         self._connection: Any = None  # asyncpg has no types
+        self._notifications: list[str] | None = None  # None until it listens
+        self.database: str = ""
         self.defaults: dict[str, str] = {}
 
     def open(self) -> None:
@@ -114,11 +121,26 @@ class PostgresWatcher:
             )
         if not self._value("SELECT pg_try_advisory_lock($1)", _SEARCH_LOCK):
             raise BlockingIOError
+        self.database = str(self._value("SELECT current_database()"))
         self.defaults = dict(self._run(self._connection.fetch(_DEFAULTS)))
 
     def blockers(self, pids: Sequence[int]) -> dict[int, list[int]]:
         """Return for each of these processes the processes that it waits for."""
         return dict(self._run(self._connection.fetch(_BLOCKERS, pids)))
+
+    def take_notifications(self) -> list[str]:
+        """Return the payloads that were committed on `CHANNEL` since the last call."""
+        if self._notifications is None:
+            self._notifications = []
+            self._run(self._connection.add_listener(CHANNEL, self._notified))
+        self._value("SELECT 1")  # the server sends them before its reply
+        taken = self._notifications
+        self._notifications = []
+        return taken
+
+    def _notified(self, _connection: object, _pid: int, _channel: str, payload: str) -> None:
+        assert self._notifications is not None
+        self._notifications.append(payload)
 
     def close(self) -> None:
         """Release the database: the next campaign may begin before the server notices our end."""
@@ -143,6 +165,16 @@ class PostgresWatcher:
                 raise ConnectionError(str(error)) from None
 
 
+class PostgresWatchers:
+    """Those of the databases that one run may reach."""
+
+    def __init__(self, _connections: OpenConnections) -> None:
+        self.watchers: list[PostgresWatcher] = []
+
+    def end(self) -> None:
+        """Leave them open: they last for the campaign."""
+
+
 class PostgresLink(ServerLink):
     """A connection to Postgres.
 
@@ -162,6 +194,7 @@ class PostgresLink(ServerLink):
         self._prepared: dict[bytes, wire.PreparedSql] = {}
         self._described = wire.PreparedSql("")  # the statement that was prepared last
         self._sql = ""  # of the latest request
+        self._may_commit = False  # whether that request does
         self._has_started = False
         self._is_idle = True  # whether it is outside of a transaction
         self._is_copying = False  # whether the server waits for the data of COPY
@@ -233,10 +266,11 @@ class PostgresLink(ServerLink):
         del self.from_client[: len(data)]
         kinds = [message.kind for message in messages]
         send = partial(self._send, data, kinds)
+        self._may_commit = False
         executed = [each for each in map(self._read, messages) if each is not None]
         role = RequestRole.of(is_routine=is_routine(self._sql))
         if executed:
-            return OutgoingRequest(_joined(executed), send, role)
+            return OutgoingRequest(_joined(executed), send, role, self._may_commit)
         if any(kind in wire.COPY_ENDS for kind in kinds):
             return OutgoingRequest("(the data of COPY)", send)
         if wire.PARSE in kinds and role is RequestRole.STATEMENT:
@@ -265,6 +299,8 @@ class PostgresLink(ServerLink):
         else:
             return None
         self._postgres.check_statement(self._sql)
+        if not is_routine(self._sql):
+            self._may_commit |= may_commit(self._sql, in_transaction=self.is_in_transaction)
         return short_sql(self._sql, parameters)
 
     def _log_in(self, message: bytes) -> None:
@@ -285,6 +321,7 @@ class PostgresLink(ServerLink):
                 link.interrupt()
         self.drop()  # as the server does, without a reply
 
+    @override
     def interrupt(self) -> None:
         """Cancel the statement that waits."""
         self.is_interrupted = True
@@ -384,6 +421,17 @@ class PostgresServer(RealServer[PostgresLink]):
         ] = None
         return PostgresLink(self, client, address)
 
+    @override
+    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
+        was_open = [link for link in self.links if link.is_in_transaction or link is acting]
+        super().step(acting, send)
+        if not all(link.is_in_transaction for link in was_open):
+            try:
+                for look in self.connections.after_transaction:
+                    look()
+            except OSError as error:
+                raise self.connections.lose(self.url, error) from error
+
     def check_sql(self, sql: str, place: str) -> None:
         """Note what in some SQL depends on the server's clock or random numbers."""
         self.connections.check_sql("Postgres", sql, place)
@@ -430,12 +478,6 @@ class PostgresServer(RealServer[PostgresLink]):
     def resumed_among_several(self) -> None:
         # Its queue is not fair: after an UPDATE, all who wait race for the new version of the row.
         self.connections.note_server_choice("other orders of statements that one commit wakes")
-
-    @override
-    def interrupt(self) -> None:
-        for link in self.busy_links():
-            if link.is_waiting:
-                link.interrupt()
 
     @override
     def remarks(self) -> list[str]:

@@ -85,6 +85,7 @@ from effactor_interpreters.simulation.stepping.outside import (
     SimulatedHost,
 )
 from effactor_interpreters.simulation.stepping.rounds import RoundCounter
+from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
 from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper
 from effactor_interpreters.simulation.stepping.wait_graph import cause_in
 from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
@@ -99,6 +100,7 @@ from effactor_interpreters.simulation.world.participants import (
 from effactor_interpreters.simulation.world.randomness import Randomness, current_randomness
 from effactor_interpreters.simulation.world.record import RunRecord, current_record
 from effactor_interpreters.simulation.world.scheduling import EventScheduler
+from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
     import asyncio
@@ -237,7 +239,11 @@ class SimulatedWorld:
         )
         has_reset = conditions.servers.reset is not None
         self.connections: OpenConnections = OpenConnections(
-            self.participants, self.record, self.scheduler, has_reset=has_reset
+            self.participants,
+            self.record,
+            self.scheduler,
+            self._step_within_step,
+            has_reset=has_reset,
         )
         self.outside: OutsideCalls = OutsideCalls(self.participants, self.record, self.footprints)
 
@@ -254,6 +260,7 @@ class SimulatedWorld:
             self.wake_ups,
             self._loop,
             self.crashes,
+            self._release,
         )
         self.rounds: RoundCounter = RoundCounter(
             self.counters, self.timers, self.participants.paused
@@ -404,6 +411,13 @@ class SimulatedWorld:
     def _step_within_step(self, options: list[SimulatedEvent]) -> None:
         self.stepper.step_within_step(options)
 
+    def _release(self, process: System) -> None:
+        self.threads.kill(process)
+        for close in self.connections.at_kill:
+            close(process)
+        if self._loop.network is not None:
+            self._loop.network.kill(process)
+
     def _thread_timed_out(self) -> None:
         self.unheard.is_timeout_early = self.options.delayed > 0
 
@@ -460,6 +474,9 @@ class SimulatedWorld:
             system.cells = TrackedCells(self.footprints)
             system.dead_letters = TrackedDeadLetters(self.footprints, system.dead_letters)
             topics_of(system).routes = TrackedRoutes(self.footprints)
+        maker = self.participants.current_process()
+        if maker is not None:
+            self.participants.made_in[system] = maker
         self.participants.systems.append(system)
         first = self.participants.system
         if first is not None and system is not first:
@@ -566,10 +583,22 @@ class SimulatedWorld:
         """Call a function for `free_call`, or what the scenario has put in its place."""
         return self.outside.call(function, args, kwargs)
 
+    def call_through(
+        self,
+        in_thread: Callable[[Callable[[], object]], object],
+        function: Callable[..., Any],
+        args: Any,
+        kwargs: Any,
+    ) -> Any:
+        """Do the same for `free_thread`. Its pool gives the call to the simulated threads."""
+        return self.outside.call(function, args, kwargs, in_thread)
+
     def database(self, path: str) -> SqliteDatabase:
         """Return the store of this path, which is in memory."""
         if path not in self.databases:
-            self.databases[path] = SimulatedDatabase(path, self.record.used)
+            is_postgres = path.startswith("postgres") and is_url(path)
+            kind = SimulatedPostgres if is_postgres else SimulatedDatabase
+            self.databases[path] = kind(path, self.record.used)
         return self.databases[path]
 
     def redis_clients(self, system: System) -> Part:

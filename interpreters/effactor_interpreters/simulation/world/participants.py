@@ -43,6 +43,11 @@ class Clients:
             # The id may have slashes itself, so the key is cut from its end.
             self.names[path] = DURABLE_RUN + key.rsplit("/", 2)[0]
 
+    def forget_steps(self) -> None:
+        """Let the next process use the same paths. Whoever has the old `names` keeps them."""
+        self.names = dict(self.names)
+        self.durable_steps.clear()
+
     def call(self, path: str, name: str) -> str:
         """Give a path a name for people; return it with its number."""
         function = name.rpartition(".")[2]  # anyio says `shop.Shop.serve`
@@ -71,6 +76,9 @@ class Participants:
         acting_system: The system of the event or callback that runs now.
         thread_caller: The path for which the running call of a thread pool acts; None while the
             loop's thread runs.
+        thread_system: In whose process that call runs.
+        replicas: The systems whose processes can be killed; for each, whether it was.
+        made_in: The replica of each system that such a process has made, as an `App` does.
     """
 
     def __init__(self) -> None:
@@ -82,6 +90,9 @@ class Participants:
         self.affected: str = SCENARIO
         self.acting_system: System | None = None
         self.thread_caller: str | None = None
+        self.thread_system: System | None = None
+        self.replicas: dict[System, bool] = {}
+        self.made_in: dict[System, System] = {}
 
     def attach(self, loop: AbstractEventLoop, path_of: Callable[[object], str]) -> None:
         """Learn of the event loop, which is made later; *path_of* names one of its tasks."""
@@ -140,6 +151,8 @@ class Participants:
         """Return the system in whose process the calling code runs; None for a client's."""
         if not self.has_systems:
             return None
+        if self.thread_caller is not None:
+            return self.thread_system
         task = self.current_task()
         if isinstance(task, Cell):
             return task.system
@@ -147,6 +160,22 @@ class Participants:
             if system.running is not None:
                 return system
         return self.acting_system if task is None else getattr(task, "effactor_system", None)
+
+    def current_process(self) -> System | None:
+        """The same, if that process can be killed. It then has its own connections and threads."""
+        system = self.current_system() if self.replicas else None
+        return self.replica_of(system)
+
+    def replica_of(self, system: System | None) -> System | None:
+        """Return the replica in whose process a system is; None for one of the test."""
+        if system is None or system in self.replicas:
+            return system
+        return self.made_in.get(system)
+
+    def is_killed(self, system: System | None) -> bool:
+        """Tell whether the process of a system was killed."""
+        replica = self.replica_of(system)
+        return replica is not None and self.replicas[replica]
 
     def cell_at(self, path: str) -> Cell | None:
         """Find the living actor of a path, in any of the systems."""

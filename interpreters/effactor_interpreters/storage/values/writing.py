@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._declared import NO_DEFAULT
 from effactor._quoting import class_of, quoted
+from effactor.programs._program import Program
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
 from effactor_interpreters.storage.values.forms import form_of
@@ -193,6 +194,8 @@ class ValueWriter:
         cls = class_of(value)
         if issubclass(cls, Enum):
             return {self._key_of(cls): self.write(member_name(value))}
+        if is_mapped(cls):
+            raise RefusedPart(why_not_mapped(cls))
         layout = layout_of(cls)
         if layout is not None:
             if issubclass(cls, BaseException):
@@ -215,8 +218,26 @@ class ValueWriter:
         return f"${name}"
 
 
+def is_mapped(cls: type[Any]) -> bool:
+    """Tell whether SQLAlchemy maps a class to a table. It may be a dataclass, too."""
+    return "_sa_class_manager" in vars(cls)
+
+
+def why_not_mapped(cls: type[Any]) -> str:
+    """Say that ORM objects cannot be stored, and what to do."""
+    return (
+        f"{cls.__name__} is mapped by SQLAlchemy, so its objects belong to a session; use the "
+        "primary key, or copy the fields that you need into a plain dataclass"
+    )
+
+
 def why_no_value(cls: type[Any]) -> str:
     """Say that instances of a class cannot be stored, and what to do."""
+    if issubclass(cls, Program):
+        return (
+            'a program cannot be stored; to get its result, write "yield from" before it, also '
+            'in "return (yield from ...)"'
+        )
     name = cls.__name__
     registration = f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
     return (
