@@ -11,8 +11,17 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faulty_network import FaultyNetwork
 from lives import as_main, life, process
-from own_database.banks import in_a_system
-from own_database.banks import POSTGRES, SQLITE, Bank, Gate, add, on_one, on_postgres, opened
+from own_database.banks import (
+    POSTGRES,
+    SQLITE,
+    Bank,
+    Gate,
+    add,
+    in_a_system,
+    on_one,
+    on_postgres,
+    opened,
+)
 from postgres_node import PASSWORD, USER
 from sqlalchemy import event, text
 from sqlalchemy.exc import DBAPIError
@@ -29,7 +38,6 @@ from effactor import (
     pure,
     race,
     recurs,
-    run_free,
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again

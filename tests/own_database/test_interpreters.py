@@ -16,7 +16,7 @@ from own_database.test_exactly_once import crash_after_first_step
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
-from effactor import Do, Timeout, gather, program, recurs
+from effactor import Do, gather, program, recurs
 from effactor.errors import RunStuck
 from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.sqlalchemy import prune_transactions, transaction
@@ -51,7 +51,9 @@ def test_the_step_is_known_by_the_decorated_function(step: Any) -> None:
         return sim.run(step(5))
 
     assert simulate(scenario).value == 6
-    assert re.search(rf"(?s)call {step.__name__}\(5\).*77", str(dry_run(step(5), answers={step: 77})))
+    assert re.search(
+        rf"(?s)call {step.__name__}\(5\).*77", str(dry_run(step(5), answers={step: 77}))
+    )
     assert pickle.loads(pickle.dumps(step(5))) == step(5)
     assert list(inspect.signature(step).parameters) == ["cents"]
 

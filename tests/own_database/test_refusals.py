@@ -8,14 +8,22 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from lives import as_main, let_fail, process
-from own_database.banks import in_a_system
-from own_database.banks import POSTGRES, SQLITE, Account, Bank, add, on_one, on_sqlite, opened
+from own_database.banks import (
+    POSTGRES,
+    SQLITE,
+    Account,
+    Bank,
+    add,
+    in_a_system,
+    on_one,
+    on_sqlite,
+    opened,
+)
 from sqlalchemy import event, select, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
-from effactor import run_free
 from effactor.errors import Unencodable
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.values import Values

@@ -146,7 +146,9 @@ async def test_alembic_needs_the_filter_of_the_guide_on_sqlite(bank: Bank, journ
 
     await life(bank.transaction(add)(), path=journal)
     assert len(await bank.commit(proposals_of_alembic)) == 1
-    assert await bank.commit(lambda each: proposals_of_alembic(each, include_name=include_name)) == []
+    assert (
+        await bank.commit(lambda each: proposals_of_alembic(each, include_name=include_name)) == []
+    )
 
 
 @pytest.mark.parametrize("url", POSTGRES[1:2], indirect=True)
