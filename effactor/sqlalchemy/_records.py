@@ -25,7 +25,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from sqlalchemy import Connection, Engine, bindparam, text
+from sqlalchemy import Connection, Engine, Text, bindparam, text
 from sqlalchemy.exc import ProgrammingError
 from typing_extensions import override
 
@@ -94,7 +94,7 @@ class RecordTable(ABC):
         self._complete = text(_COMPLETE.format(table=table))
         self._read = text(_READ.format(table=table))
         self._read_old = text(_READ_OLD.format(table=table))
-        keys = bindparam("keys", expanding=True)
+        keys = bindparam("keys", expanding=True, type_=Text())
         self._delete = text(_DELETE.format(table=table)).bindparams(keys)
 
     @abstractmethod

@@ -118,7 +118,8 @@ def check_sessions(where: str, sessions: object, way_out: str = "") -> None:
             f"{where}: sessions must be a sessionmaker or an async_sessionmaker, got "
             f"{type(sessions).__name__}{way_out}"
         )
-    if isinstance(sessions, sessionmaker) and issubclass(sessions.class_, AsyncSession):
+    # The types rule this out, but code for SQLAlchemy 1.4 has it.
+    if isinstance(sessions, sessionmaker) and issubclass(sessions.class_, AsyncSession):  # pyright: ignore[reportUnknownMemberType]
         raise TypeError(
             f"{where}: sessions is a sessionmaker with class_=AsyncSession; write "
             "async_sessionmaker(engine)"

@@ -92,6 +92,18 @@ async def test_a_start_and_a_signal_count_only_if_the_transaction_commits(
     await done(connection.close())
 
 
+@pytest.mark.parametrize("url", POSTGRES[2:3], indirect=True)
+async def test_a_signal_that_is_not_committed_delays_no_other_run(bank: Bank) -> None:
+    async with process(waiting, path=bank.url) as durable:
+        await durable.start(waiting(), id="locked")
+        async with bank.sessions.begin() as session:
+            await durable.signal("locked", "go", 1, connection=session)
+            await durable.start(waiting(), id="other")
+            await durable.signal("other", "go", 2)
+            assert await durable.result("other") == 2
+        assert await durable.result("locked") == 1
+
+
 @pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
 async def test_a_scoped_session_is_that_of_the_caller(bank: Bank) -> None:
     session = scoped_session(bank.sessions)
