@@ -133,7 +133,7 @@ class Role:
             f"CREATE ROLE {self._name} LOGIN PASSWORD 'p' CONNECTION LIMIT {connections};"
             f"CREATE SCHEMA AUTHORIZATION {self._name}"
         )
-        self.url = server.url_of("postgres", self._name, "p")
+        self.url = server.url_of("postgres", self._name, "p") + f"?schema={self._name}"
 
     def sessions(self) -> list[str]:
         sql = f"SELECT pid FROM pg_stat_activity WHERE usename = '{self._name}'"  # noqa: S608
@@ -150,13 +150,13 @@ async def test_the_connections_of_the_lease_are_open_before_any_step(
     postgres_server: PostgresNode,
 ) -> None:
     role = Role(postgres_server, 10)
-    async with process(path=f"{role.url}?pool_size=1", lease=3600):
+    async with process(path=f"{role.url}&pool_size=1", lease=3600):
         assert len(role.sessions()) == 3
 
 
 async def test_the_url_bounds_the_pool(postgres_server: PostgresNode) -> None:
     role = Role(postgres_server, 20)
-    async with process(path=f"{role.url}?pool_size=2") as durable:
+    async with process(path=f"{role.url}&pool_size=2") as durable:
         await keep_busy(durable, 5)
         assert len(role.sessions()) == 4
 

@@ -115,7 +115,7 @@ async def test_sigterm_lets_the_step_in_flight_end_and_hands_the_run_over_before
 
 @pytest.mark.parametrize(
     "last_request",
-    [outcome_of("only"), "UPDATE effactor_runs SET state = $2"],
+    [outcome_of("only"), ".effactor_runs SET state = $2"],
     ids=["between two statements", "while it prepares one"],
 )
 async def test_a_replica_that_is_paused_inside_of_a_transaction_does_not_keep_its_run_locked(
