@@ -88,6 +88,7 @@ def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object
             statement = unless_partly_done(connection, name, statement)
         return _run(threads, connection, statement)
 
+    method.__name__ = name  # by which the queue of aiosqlite knows a statement
     return method
 
 
@@ -147,7 +148,7 @@ def _through_cursor(name: str) -> Callable[..., object]:
             return real(connection, *args)  # The simulation's own store, which nobody else locks.
         return getattr(sqlite3.Connection.cursor(connection), name)(*args)
 
-    method.__name__ = name
+    method.__name__ = name  # by which the queue of aiosqlite knows a statement
     return method
 
 
