@@ -78,6 +78,7 @@ def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object
             statement = unless_partly_done(connection, name, statement)
         return _run(threads, connection, statement)
 
+    method.__name__ = name  # by which the driver for aiosqlite knows a statement
     return method
 
 
@@ -87,6 +88,7 @@ def _through_cursor(name: str) -> Callable[..., object]:
     def method(connection: sqlite3.Connection, *args: object) -> object:
         return getattr(sqlite3.Connection.cursor(connection), name)(*args)
 
+    method.__name__ = name  # by which the driver for aiosqlite knows a statement
     return method
 
 
