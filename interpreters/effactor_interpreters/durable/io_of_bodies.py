@@ -16,7 +16,7 @@ Rejected:
 from __future__ import annotations
 
 import os
-import sqlite3
+import sqlite3.dbapi2
 import sys
 from contextvars import ContextVar
 from functools import wraps
