@@ -108,7 +108,7 @@ async def pay_all(bank: Bank) -> None:
     """Be one release of the service, until each payment has ended or is stuck."""
     async with (
         ActorSystem("shop") as system,
-        Durable(system, "shop.db", [pay], shared={"bank": bank}) as durable,
+        Durable(system, "payments.db", [pay], shared={"bank": bank}) as durable,
     ):
         payments = [durable.run(pay(bank, card), id=run) for run, card in CARDS.items()]
         for outcome in await asyncio.gather(*payments, return_exceptions=True):
@@ -121,10 +121,10 @@ def repair_a_bug() -> None:
     asyncio.run(pay_all(BankWithBug(charges)))
     print("\nThe webhooks come meanwhile, and wait.")
     for payment in CARDS:
-        effactor(f"runs signal shop.db {payment} settled")
-    effactor("runs show shop.db P-1")
+        effactor(f"runs signal payments.db {payment} settled")
+    effactor("runs show payments.db P-1")
     print("\nThe fix is deployed. One command resumes all payments with this cause.")
-    effactor("runs resume shop.db P-1 --all --yes")
+    effactor("runs resume payments.db P-1 --all --yes")
     asyncio.run(pay_all(Bank(charges)))
     if sorted(charges.values()) != sorted(CARDS.values()):
         sys.exit(f"the demo failed: the bank has the charges {charges}")

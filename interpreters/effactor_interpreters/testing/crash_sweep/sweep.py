@@ -33,6 +33,7 @@ from effactor.traces._steps import steps_of
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.programs import AnyFunction
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
@@ -77,8 +78,8 @@ def crash_sweep(
     check: Callable[..., object] | Program[Any, Any, Any] | None = None,
     *,
     actors: Actors = (),
-    programs: Sequence[Callable[..., Program[Any, Any, Any]]] = (),
-    upgrade: Sequence[Callable[..., Program[Any, Any, Any]]] = (),
+    programs: Sequence[Callable[..., Program[Any, Any, Any]] | AnyFunction] = (),
+    upgrade: Sequence[Callable[..., Program[Any, Any, Any]] | AnyFunction] = (),
     handlers: Mapping[type[Any], Callable[[Any], Any]] | None = None,
     shared: Mapping[str, object] | None = None,
     signals: Mapping[str, object] | Sequence[tuple[str, object]] = (),
