@@ -157,7 +157,7 @@ if __name__ == "__main__":
     folder = Path(sys.argv[1])
     every = (HERE / "orders.jsonl").read_text(encoding="utf-8").splitlines(keepends=True)
     folder.mkdir(parents=True, exist_ok=True)
-    for file in folder.glob("shop.db*"):  # of an earlier demo
+    for file in folder.glob("*.db*"):  # of an earlier demo
         file.unlink()
     os.environ["PYTHONPATH"] = os.pathsep.join(sys.path)  # so the commands find the shop
     with chdir(folder):
