@@ -146,7 +146,7 @@ def simulate(
 
 def _success_report(target: str, verdict: Verdict, seconds: float) -> str:
     lines = [
-        *str(verdict).split("; "),
+        *map(str.strip, str(verdict).splitlines()),
         f"{verdict.steps:,} steps in {seconds:.2f} s: {verdict.runs / seconds:,.0f} runs/s",
         *(f"happened {times(count)}: {name}" for name, count in verdict.hits.items()),
     ]
@@ -166,6 +166,7 @@ def _as_json(target: str, verdict: Verdict, seconds: float) -> dict[str, object]
         "seed": verdict.seed,
         "hits": verdict.hits,
         "left_out": verdict.left_out,
+        "warnings": verdict.warnings,
         "schedules": verdict.runs,
         "seconds": round(seconds, 3),
         "conditions": verdict.conditions.in_words(verdict.injected),

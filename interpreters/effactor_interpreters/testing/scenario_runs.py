@@ -21,10 +21,15 @@ import pytest
 from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM
+from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
-from effactor_interpreters.simulation.exploration.replay import replay
-from effactor_interpreters.simulation.scenario.arguments import scenario_name
+from effactor_interpreters.simulation.exploration.replay import replay_checked
+from effactor_interpreters.simulation.scenario.arguments import (
+    as_scenario,
+    check_count,
+    scenario_name,
+)
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.testing.options import settings_of
@@ -70,6 +75,7 @@ class ItemSearch:
         self._limit = TimeLimit(item)
         self._failure: Failure | None = None  # kept here, because the limit may end any call
         self._page: Path | None = None
+        self._is_warm = False  # whether the test has run; a warm-up would repeat its output
 
     def run(self) -> None:
         """Run the test in many schedules. If one fails, raise what the test raised in it."""
@@ -161,15 +167,11 @@ class ItemSearch:
         )
 
     def _replay(self, token: str, mode: Literal["strict", "guided"] = "strict") -> Run[Any]:
-        servers = self._servers
-        run = replay(
-            self._scenario,
-            token,
-            mode=mode,
-            max_steps=self._steps,
-            servers=servers.urls,
-            reset=servers.reset,
-        )
+        scenario = as_scenario("replay", self._scenario)
+        check_count("replay", "max_steps", self._steps)
+        servers = real_servers("replay", self._servers.urls, self._servers.reset)
+        run = replay_checked(scenario, token, mode, self._steps, servers, is_warm=self._is_warm)
+        self._is_warm = True
         self._limit.check()
         return run
 
@@ -212,6 +214,7 @@ class ItemSearch:
         finally:
             if line is not None:
                 line.end()
+        self._is_warm = True
         is_cut_short = verdict.runs < arguments["schedules"] and not verdict.exhausted
         if is_limited and verdict.ok and is_cut_short and self._limit.is_budget_spent:
             self._note_limit(verdict.runs)
@@ -221,6 +224,8 @@ class ItemSearch:
         """Note what a verdict has not covered; return its failure."""
         item = self._item
         finding = self._finding
+        if verdict.ok:
+            finding.notes += [f"{item.nodeid}: {warning}" for warning in verdict.warnings]
         never = [kind for kind, count in verdict.injected.items() if not count]
         if verdict.ok and never:
             finding.notes.append(

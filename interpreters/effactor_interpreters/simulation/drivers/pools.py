@@ -7,15 +7,10 @@ whose connections end when it is killed.
 
 Invariants:
 
-* A run does the same whether it is the first to use the object or not. So a token replays in
-  another process.
+* A run finds no connection of an earlier one. So a token replays in another process.
 * After a run the object has the pool that it had before; an empty one, if the run has made it.
 
-Rejected:
-
-* A first run that only warms the pool up: it would change the user's data, and `simulate` would run
-  twice.
-* Finding the pools with the garbage collector before each run: that takes longer than the run.
+Rejected: finding the pools with the garbage collector before each run takes longer than the run.
 """
 
 from __future__ import annotations

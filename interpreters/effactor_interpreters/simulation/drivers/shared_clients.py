@@ -9,7 +9,6 @@ next run and fails there; `tests/databases` has a test for each library.
 from __future__ import annotations
 
 import asyncio
-import inspect
 import sys
 from typing import TYPE_CHECKING
 
@@ -20,7 +19,6 @@ from effactor_interpreters.simulation.drivers.pools import (
     is_in_reset,
     silence_after_run,
 )
-from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
@@ -65,18 +63,10 @@ def _forget_user(record: Foreign) -> None:
 
 
 def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
-    """Make an empty pool, whose first connection asks the server for its version once more."""
     pool = used.recreate()
     if pool._dialect.is_async:
         # Early releases of 2.0 forget this, and the first connections then block the loop's thread.
         pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
-    listeners = getattr(pool.dispatch.connect, "listeners", [])
-    # The listener for the first connection has run already, so it is wrapped anew.
-    for index, listener in enumerate(list(listeners)):
-        if getattr(listener, "__qualname__", "").startswith("only_once."):
-            function = inspect.getclosurevars(listener).nonlocals["fn"]
-            only_once = sys.modules["sqlalchemy.util"].only_once
-            listeners[index] = only_once(function, retry_on_exception=True)
     return pool
 
 
@@ -191,17 +181,13 @@ async def _disconnect(connections: Foreign) -> None:
 
 
 def install_redis(patches: Patches, redis: Foreign) -> None:
-    """The same for the blocking client; and let the server know each script before its call."""
+    """The same for the blocking client."""
     pool = redis.ConnectionPool
     PerRun(pool, "_available_connections", _emptied).install(patches)
     PerRun(pool, "_in_use_connections", _emptied).install(patches)
     PerRun(pool, "_created_connections", lambda _pool, _used: 0).install(patches)
     PerRun(redis.BlockingConnectionPool, "_connections", _emptied).install(patches)
     PerRun(redis.BlockingConnectionPool, "pool", _free_places).install(patches)
-    commands = sys.modules.get("redis.commands.core") or redis.client  # the latter before 4.0
-    for name in ("Script", "AsyncScript"):
-        if (script := getattr(commands, name, None)) is not None:
-            patches.put(script, "__call__", _loading_first(script.__call__))
 
 
 def _free_places(pool: Foreign, _used: Foreign) -> Foreign:
@@ -209,14 +195,3 @@ def _free_places(pool: Foreign, _used: Foreign) -> Foreign:
     for _ in range(pool.max_connections):
         places.put_nowait(None)
     return places
-
-
-def _loading_first(call: Foreign) -> Foreign:
-    def load_and_call(script: Foreign, *args: object, **kwargs: object) -> object:
-        connections = current_connections.get()
-        source = script.script
-        for load in () if connections is None else connections.before_script:
-            load(source.encode() if isinstance(source, str) else source)
-        return call(script, *args, **kwargs)
-
-    return load_and_call

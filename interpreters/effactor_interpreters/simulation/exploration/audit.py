@@ -18,7 +18,7 @@ from effactor._canonical import canonical
 from effactor.errors import NonDeterminism
 from effactor.programs._names import shown
 from effactor.traces._record import TraceRecord, sentence
-from effactor_interpreters.simulation.scenario.run import Run
+from effactor_interpreters.simulation.scenario.run import Run, repeatable_end, repeatable_trace
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -87,18 +87,18 @@ def _is_server_choice(first: Run[Any], second: Run[Any]) -> bool:
     # The recorded choices may not fit what follows the other choice of the server.
     if second.error is not None and not isinstance(second.error, NonDeterminism):
         return False
-    one, two = (list(map(_text, run.trace.records[:count])) for run in (first, second))
+    one, two = (_texts(run)[:count] for run in (first, second))
     return one == two
 
 
 def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
     one = first.trace.records
     two = second.trace.records
-    for index, (a, b) in enumerate(zip_longest(map(_text, one), map(_text, two))):
+    for index, (a, b) in enumerate(zip_longest(_texts(first), _texts(second))):
         if a != b:
             return _different(one[index:], two[index:])
     ends = [run.value if run.error is None else run.error for run in (first, second)]
-    texts = canonical(ends[0]), canonical(ends[1])
+    texts = repeatable_end(first), repeatable_end(second)
     if texts[0] != texts[1]:
         return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
     made = first.recorded
@@ -120,6 +120,10 @@ def contradiction(failing: Run[Any]) -> NonDeterminism:
     found = NonDeterminism("it passed", f"it raised {shown(error)}", "the end of the run", likely)
     found.__cause__ = error
     return found.with_traceback(None if error is None else error.__traceback__)
+
+
+def _texts(run: Run[Any]) -> list[tuple[Any, ...]]:
+    return [_text(record) for record in repeatable_trace(run)]
 
 
 def _text(record: TraceRecord) -> tuple[Any, ...]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -16,6 +16,7 @@ from effactor._arguments import Duration, check_callable, to_seconds
 from effactor._quoting import Redact, quoted, without
 from effactor.errors import Livelock, NonDeterminism, Violation
 from effactor.faults._budget import Faults
+from effactor.programs._names import shown
 from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
@@ -40,7 +41,7 @@ from effactor_interpreters.simulation.exploration.reduction import reduced
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
 from effactor_interpreters.simulation.exploration.watching import observe
-from effactor_interpreters.simulation.reports.explain import SWEEP, explain, mermaid_of
+from effactor_interpreters.simulation.reports.explain import explain, mermaid_of
 from effactor_interpreters.simulation.reports.facts import FailureDetails, FailureFacts
 from effactor_interpreters.simulation.reports.failure_page import (
     compare_runs,
@@ -58,6 +59,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
+from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
 
 _NAMED: Final = 3
 """Timers that a verdict names."""
@@ -232,6 +234,9 @@ class Verdict:
         left_out: What was not tried because of a rule of thumb, in words.
         out_of_reach: The timers that could not fire, in words, each with the `max_delay` in seconds
             that reaches it; the smallest first. What happens after them is not tested.
+        warnings: Why a result without a failure may mislead, in words: Postgres's clock did not
+            follow a sleep, the statements of two requests never interleaved, or only the run that
+            warmed up failed.
     """
 
     ok: bool
@@ -250,6 +255,7 @@ class Verdict:
     allowed: dict[str, int] = field(default_factory=dict[str, int])
     left_out: tuple[str, ...] = ()
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
+    warnings: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         """Tell whether no run failed."""
@@ -265,39 +271,40 @@ class Verdict:
     def __str__(self) -> str:
         if self.failure is not None:
             return self.failure.explain()
-        if self.strategy == SWEEP:
-            return f"crash sweep with {self.runs:,} runs (seed {self.seed}): no failure"
-        text = plural(self.distinct, "schedule")
-        if self.strategy == "dpor":
-            text = plural(self.runs, "schedule")
-        elif self.distinct != self.runs:
+        return "\n  ".join([self._headline(), *self._details()])
+
+    def _headline(self) -> str:
+        is_dpor = self.strategy == "dpor"
+        text = plural(self.runs if is_dpor else self.distinct, "schedule")
+        if self.distinct != self.runs and not is_dpor:
             text = f"{self.runs:,} runs of {text}"
-        conditions = self.conditions.in_words(self.injected)
-        text += f" ({', '.join([f'strategy {self.strategy}', f'seed {self.seed}', *conditions])})"
-        if self.strategy == "dpor" and self.distinct != self.runs:
-            text += f", {self.runs - self.distinct:,} of them redundant"
-        if not self.exhausted:
-            text += f"{', not all schedules' if self.strategy == 'dpor' else ''}: no failure"
-        elif self.strategy == "dpor":
-            text += ", all schedules tried if actors share no state: no failure"
-        else:
-            text += ", all schedules tried: no failure"
+        if self.exhausted:
+            text += f", all schedules tried{' if actors share no state' if is_dpor else ''}"
+        return f"{text}: no failure"
+
+    def _details(self) -> Iterator[str]:
+        """Say first what limits the result, and then what the search has done."""
+        for warning in self.warnings:
+            yield f"warning: {warning}"
+        for text in self.left_out:
+            yield f"not tried: {text}"
         if self.out_of_reach:
-            text += f"; {reach_in_words(self.out_of_reach)}"
-        if self.left_out:
-            text += f"; not tried: {', '.join(self.left_out)}"
+            yield reach_in_words(self.out_of_reach)
         if self.shared:
-            text += f"; other orders may matter too, because {', '.join(self.shared)}"
+            yield f"other orders may matter too, because {', '.join(self.shared)}"
+        if self.bound is not None and not self.exhausted:
+            deviations = f"at most {plural(self.bound, 'deviation')} from the default order"
+            remark = " (a fault counts as a deviation)" if self.conditions.may_fail else ""
+            yield f"tried: all schedules with {deviations}{remark}"
+        if self.strategy == "dpor" and self.distinct != self.runs:
+            yield f"redundant: {plural(self.runs - self.distinct, 'schedule')}"
         if self.injected:
-            text += f"; faults: {self.conditions.counted(self.injected)}"
+            yield f"faults: {self.conditions.counted(self.injected)}"
         if self.allowed:
             counts = [f"{name} {times(count)}" for name, count in self.allowed.items()]
-            text += f"; allowed: {', '.join(counts)}"
-        if self.bound is not None and not self.exhausted:
-            text += f"; tried all schedules with at most {plural(self.bound, 'deviation')}"
-            text += " from the default order"
-            text += " (a fault counts as a deviation)" if self.conditions.may_fail else ""
-        return text
+            yield f"allowed: {', '.join(counts)}"
+        conditions = ", ".join(self.conditions.in_words(self.injected))
+        yield f"search: strategy {self.strategy}, seed {self.seed}, {conditions}"
 
 
 def explore(
@@ -351,16 +358,18 @@ def explore(
         max_steps: Number of steps after which a run counts as a livelock. Raise it for a long
             scenario.
         budget: Time limit for the search, in seconds; None for no limit. After a failure, the same
-            time is available again to reduce and explain it. Without a limit, shrinking ends when
-            nothing more can be removed, or after 60 seconds.
+            time is available again to reduce it. Without a limit, shrinking ends when nothing more
+            can be removed, or after 60 seconds. Some more runs then find the cause, in any case.
         progress: A function that is called with the number of runs and the number of steps so far,
             such as to show the progress of a long search.
         servers: URLs of real Postgres and Redis servers, such as `["redis://localhost:6379/0"]`.
             Connections to these addresses reach the real server, and each request is one step. The
             simulator also connects by itself, to learn who waits for a lock; for Postgres that
-            needs the extra `postgres`. SQLite needs no entry.
+            needs the extra `postgres`. SQLite needs no entry. With *servers* or *reset*, each run
+            begins at the real time instead of on 1 January 2000.
         reset: A function without arguments, with `def` or `async def`, that puts the databases into
-            their first state. It is called before each run, outside of the simulation.
+            their first state. It is called before each run, outside of the simulation. With it, the
+            first run only warms up, so that a cache which fills once is full in all that count.
 
     Returns:
         The result, with the first failure if there is one.
@@ -389,7 +398,13 @@ def explore(
     check_callable("explore", "progress", progress, expected, optional=True)
     request = _Request(trials, schedules, strategy, budget)
     with guarded():  # one campaign, so that the databases stay claimed until the report is made
+        cold_error = trials.warm_up()
         found = search(plan, trials, schedules, _deadline(budget), progress=progress)
+        if found.interleaving is Interleaving.NEVER:
+            found.warnings[NEVER_INTERLEAVED] = None
+        if cold_error is not None and found.failing is None:
+            warning = f"the first run, which only warms up, failed with {shown(cold_error)}"
+            found.warnings[warning] = None
         return _verdict(request, found)
 
 
@@ -424,7 +439,7 @@ def _finding(request: _Request, found: SearchOutcome) -> ReducedRun | None:
         failing.error = found.unstable
         return ReducedRun(failing)
     try:
-        # To shrink and explain a failure may take as long again as the search, and no longer.
+        # To shrink a failure may take as long again as the search, and no longer.
         return reduced(trials, found, failing, _deadline(request.budget))
     except SearchInterrupted:
         return ReducedRun(failing, is_cut_short=True)
@@ -496,6 +511,7 @@ def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
         allowed=dict(found.allowed),
         left_out=tuple(found.left_out),
         out_of_reach=_out_of_reach(found.needed, conditions.max_delay),
+        warnings=tuple(found.warnings),
     )
 
 

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
+from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
@@ -54,7 +55,10 @@ def reduced(
     best = _without_delay(best, deadline)
     if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
         best = _in_asyncio_order(best, trials, max(_BRIEFLY, found.runs), deadline)
-    return best.trials.explained(best.reduced, best.draw, deadline)
+    try:
+        return best.trials.explained(best.reduced, best.draw, deadline)
+    except SearchInterrupted:
+        return best.reduced
 
 
 def _without_delay(best: _Candidate, deadline: float | None) -> _Candidate:

@@ -20,7 +20,7 @@ from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.script import (
     Retracing,
 )
-from effactor_interpreters.simulation.choices.servers import real_servers
+from effactor_interpreters.simulation.choices.servers import RealServers, real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -98,7 +98,8 @@ def replay(
         max_steps: Number of steps after which the run counts as a livelock.
         servers: URLs of real Postgres and Redis servers that the scenario may reach, as for
             `explore`. A token does not hold them.
-        reset: A function that is called before each run, outside of the simulation.
+        reset: A function that is called before each run, outside of the simulation. With it, a
+            first run only warms up, as in `explore`.
 
     Returns:
         The run. `Run.error` is the exception of the scenario. If the code has changed and a strict
@@ -113,13 +114,30 @@ def replay(
     scenario = as_scenario("replay", scenario)
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
+    real = real_servers("replay", servers, reset)
+    return replay_checked(scenario, token, mode, max_steps, real, is_warm=False)
+
+
+def replay_checked(
+    scenario: Program[Any, Any] | Callable[[Simulation], Any],
+    token: str,
+    mode: Literal["strict", "guided"],
+    max_steps: int,
+    servers: RealServers,
+    *,
+    is_warm: bool,
+) -> Run[Any]:
+    """Do what `replay` does; *is_warm* if the scenario has run in this process already."""
     # Only a strict replay compares the name: a guided one is also for a renamed scenario.
     recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
     script = recording.script
     # A token holds no servers, because their URLs may have passwords.
-    conditions = replace(recording.conditions, servers=real_servers("replay", servers, reset))
-    again = Setup(scenario, recording.seed, max_steps, conditions).repeat
+    conditions = replace(recording.conditions, servers=servers)
+    setup = Setup(scenario, recording.seed, max_steps, conditions)
+    again = setup.repeat
     with guarded():
+        if not is_warm:
+            setup.warm_up()
         # A guided replay begins so too: if the code has not changed, it is the very same run.
         run = again(Retracing(script, "strict"))
         misfit = _misfit(run, recording)

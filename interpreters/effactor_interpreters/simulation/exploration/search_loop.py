@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.recording import TimerName
+from effactor_interpreters.simulation.servers.interleaving import Interleaving
 from effactor_interpreters.simulation.strategies.dpor import Redundant
 
 if TYPE_CHECKING:
@@ -36,6 +37,8 @@ class SearchOutcome:
         injected: How many faults happened, by their kind.
         allowed: Number of allowed errors that no sender received, by class.
         left_out: What rules of thumb have kept from being chosen.
+        warnings: Why the results of runs may mislead.
+        interleaving: Whether the statements of two tasks have overlapped in any run.
         needed: The least `max_delay` with which each timer could fire, in nanoseconds.
         seen: A hash of each schedule.
         again: Whether the latest schedule had been run before.
@@ -54,6 +57,8 @@ class SearchOutcome:
     injected: Counter[str] = field(default_factory=Counter[str])
     allowed: Counter[str] = field(default_factory=Counter[str])
     left_out: dict[str, None] = field(default_factory=dict[str, None])
+    warnings: dict[str, None] = field(default_factory=dict[str, None])
+    interleaving: Interleaving = Interleaving.IMPOSSIBLE
     needed: dict[TimerName, int] = field(default_factory=dict[TimerName, int])
     seen: set[int] = field(default_factory=set[int])
     again: bool = False
@@ -78,6 +83,9 @@ class SearchOutcome:
         self.injected.update(run.injected)
         self.allowed.update(run.allowed)
         self.left_out |= dict.fromkeys(run.recorded.left_out)
+        self.warnings |= dict.fromkeys(run.recorded.warnings)
+        if self.interleaving is not Interleaving.SEEN:
+            self.interleaving = max(self.interleaving, run.recorded.interleaving)
         for timer, delay in run.recorded.needed:
             self.needed[timer] = min(delay, self.needed.get(timer, delay))
 

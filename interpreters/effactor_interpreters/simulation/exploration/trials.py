@@ -6,7 +6,6 @@ import gc
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
-from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 from effactor.errors import Livelock, NonDeterminism
@@ -118,6 +117,10 @@ class Trials:
         """Return the same with some other conditions."""
         return replace(self, conditions=replace(self.conditions, **conditions), horizon=[])
 
+    def warm_up(self) -> BaseException | None:
+        """See `Setup.warm_up`; within `guarded()`."""
+        return Setup(self.scenario, self.seed, self.max_steps, self.conditions).warm_up()
+
     def in_default_order(self) -> Run[Any]:
         """Run the schedule without deviations."""
         with guarded():
@@ -168,7 +171,10 @@ class Trials:
         return run
 
     def explained(self, reduced: ReducedRun, draw: int, deadline: float | None) -> ReducedRun:
-        """Find out what a failure depends on, which similar run passes, and its cause."""
+        """Find out what a failure depends on, which similar run passes, and its cause.
+
+        The search for the cause takes a limited number of runs, and does not end at *deadline*.
+        """
         failing = reduced.run
         watched = partial(self._as_it_was, failing, draw)
         rerun = partial(watched, self.scenario)
@@ -179,9 +185,6 @@ class Trials:
                 return self._steered(draw, chooser, script)
             return rerun(chooser)
 
-        def is_in_time() -> bool:
-            return deadline is None or perf_counter() < deadline
-
         with guarded(), without_gc():
             flaw = self.difference(failing, draw) if self.share else None
             if flaw is not None and failing.error is not None:
@@ -190,11 +193,13 @@ class Trials:
             if failing.recorded.script.faults:
                 went_wrong = (r.step for r in failing.trace if r.kind in {"crash", "fault"})
                 needed = tuple(sorted({*needed, *went_wrong}))
-            passing = contrast(failing, neighbor, deadline=deadline)
-            reduced = replace(reduced, relevant=with_statements(failing, needed), passing=passing)
-            if not is_in_time() or isinstance(failing.error, Livelock):  # whose runs are long
+            reduced = replace(reduced, relevant=with_statements(failing, needed))
+            if isinstance(failing.error, Livelock):  # whose runs are long
                 return reduced
-            cause = statement_cause(failing, rerun, is_in_time)
+            cause = statement_cause(failing, rerun)
+            # If no two statements are the cause, the report finds it in the run that passes.
+            passing = contrast(failing, neighbor, deadline=None if cause is None else deadline)
+            reduced = replace(reduced, passing=passing)
             if cause is not None:
                 shown = tuple(sorted({*reduced.relevant, *cause.steps}))
                 reduced = replace(reduced, passing=passing._replace(token=cause.passing_token))

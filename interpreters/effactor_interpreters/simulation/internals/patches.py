@@ -137,7 +137,6 @@ class Patches:
         self._saved: list[tuple[Any, str, Any, bool]] = []
         self._saved_of_c_classes: list[tuple[type, str, object]] = []
         self._functions: dict[int, tuple[Any, Any]] = {}
-        self._classes: dict[int, tuple[Any, Any]] = {}
 
     def put(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute."""
@@ -178,21 +177,13 @@ class Patches:
         elif real is not None:
             self.put(owner, name, call)
 
-    def put_for_users(self, real: Any, value: Any) -> None:
-        """Replace a value in the user's own modules alone, wherever it is a global."""
-        self._classes[id(real)] = (real, value)
-
     def put_names(self, is_machinery: Callable[[str], bool]) -> None:
         """Replace the names that modules have for what was replaced."""
-        known = {**self._functions, **self._classes}
-        for module, names in _holders(known, is_machinery):
+        for module, names in _holders(self._functions, is_machinery):
             space = vars(module)
-            own = _is_own(module)
             for name in names:
                 real = space.get(name)
                 found = self._functions.get(id(real))
-                if found is None and own:
-                    found = self._classes.get(id(real))
                 if name == "set" and name not in space:
                     self.put(module, name, StableSet)
                 elif found is not None:

@@ -178,7 +178,7 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
         found.append(record)
         if record.kind == "io":  # it stands with whoever began it
             subject = record.subject
-            words = _Words(subject.text if isinstance(subject, DatabaseRequest) else str(subject))
+            words = _Words(subject.label if isinstance(subject, DatabaseRequest) else str(subject))
             found[-1] = replace(record, target=record.source, subject=words)
         if record.step in beaten:
             added += 1

@@ -132,7 +132,7 @@ def _story(failure: FailureFacts, width: int | None) -> list[str]:
     error = failure.error
     lines = [f"  weak:    {weakness}" for weakness in weaknesses(failure)]
     causes = dict.fromkeys(filter(None, [one_line(failure.race, _LINE), *_causes(failure)]))
-    lines += [f"  cause:   {cause}" for cause in causes]
+    lines += [f"  cause:   {cause}" for cause in causes or _last_deviation(failure)]
     lines.append(f"  {_how(failure)}" + (":" if failure.deviations else ""))
     lines += [f"    {one_line(text, _LINE)}" for text in failure.deviations[:_DEVIATIONS]]
     if len(failure.deviations) > _DEVIATIONS:
@@ -208,6 +208,13 @@ def weaknesses(failure: FailureFacts) -> list[str]:
 def _causes(failure: FailureFacts) -> list[str]:
     said = (failure.conflict, in_traceback(failure.error), *failure.died)
     return [one_line(cause, _LINE) for cause in said if cause]
+
+
+def _last_deviation(failure: FailureFacts) -> list[str]:
+    """Name what is known to be needed, if the list of deviations may have others that are not."""
+    if not (failure.is_cut_short and failure.passing_token):
+        return []
+    return [one_line(text, _LINE) for text in failure.deviations[-1:]]
 
 
 def _finding(error: BaseException) -> str:

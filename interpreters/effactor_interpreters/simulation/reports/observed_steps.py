@@ -224,7 +224,7 @@ class _StepMaker:
         if isinstance(subject, DatabaseRequest):
             step.kind = "statement"
             step.target = lane_of(record.target)
-            step.label = words(subject.text)
+            step.label = words(subject.label)
             step.shape = subject.shape
             return
         text = with_names(str(subject), self._names)

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, is_cancellation, short
@@ -150,7 +151,7 @@ def _swapped(order: _Order, swaps: Sequence[int]) -> _Order:
 
 
 def statement_cause(
-    failing: Run[Any], rerun: Callable[[Chooser], Run[Any]], is_in_time: Callable[[], bool]
+    failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]
 ) -> StatementCause | None:
     """Find the two statements whose order decides a failure; None if that is not what does."""
     statements = _statements(failing)
@@ -167,7 +168,7 @@ def statement_cause(
         return None
     for sender in movable[:_SENDERS]:
         swaps = list(_swaps(senders, sender))
-        swap = _deciding_swap(order, swaps, again, rerun) if swaps and is_in_time() else None
+        swap = _deciding_swap(order, swaps, again, rerun) if swaps else None
         if swap is not None:
             pair = (swap.earlier, swap.later)
             racing = tuple(_as_racing(swap.failing, each) for each in pair)
@@ -224,6 +225,8 @@ def _as_racing(run: Run[Any], statement: _StatementId) -> RacingStatement:
     """Describe a statement; and of a commit, which says little, what it makes visible."""
     statements = _statements(run)
     record = statements[statement]
+    if record.subject.role is RequestRole.IMPLICIT_COMMIT:
+        return RacingStatement(record.subject.text, is_commit=True)
     if record.subject.text.upper() == "COMMIT":
         own = [each for each in statements.values() if each.source == record.source]
         for before in reversed(own[: own.index(record)]):
@@ -246,6 +249,10 @@ def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]
     if not statements:
         return relevant
     shown = {each.step for each in statements} - _empty_transactions(statements)
+    # An implicit commit matters only if something has come between it and its statement.
+    for before, record in pairwise(ordered):
+        if record.subject.role is RequestRole.IMPLICIT_COMMIT and before.source != record.source:
+            shown.add(record.step)
     shown |= {*run.recorded.deviating_steps, *run.recorded.fault_steps}
     is_relevant = frozenset(relevant)
     for record in run.trace:
@@ -273,7 +280,7 @@ def noise_in(run: Run[Any]) -> set[int]:
 def is_noise(record: TraceRecord) -> bool:
     """Tell whether a record of I/O is only about how a driver talks to its database."""
     if isinstance(record.subject, DatabaseRequest):
-        return record.subject.role is not RequestRole.STATEMENT
+        return not record.subject.role.is_essential
     if isinstance(record.subject, RequestOutcome):
         return False
     return record.source in DATABASES or record.target in DATABASES or _is_transport(record)

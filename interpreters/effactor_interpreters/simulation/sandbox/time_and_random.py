@@ -1,9 +1,13 @@
 """Let `time` and `datetime` show virtual time, and `random`, `os.urandom`, `uuid` use the seed.
 
-`time`'s functions are replaced. `datetime.datetime` is written in C and cannot be changed:
-in the user's modules the name stands for `VirtualDatetime` during a campaign, which makes
-and recognises ordinary datetimes, and differs in `now`, `utcnow` and `today` alone.
-From Python 3.15, `date.today` no longer calls `time.time`, so `date` is replaced likewise.
+`time`'s functions are replaced, and so are `now`, `utcnow` and `today` in the classes of `datetime`
+themselves. So all modules of a process read one clock, and all other threads read the real one.
+
+Rejected:
+
+* The library time-machine: it moves the clock of all threads, and leaves `time.monotonic` real.
+* A subclass in place of the name `datetime`: libraries that ask for the exact class must keep the
+  real one, and with it a second clock.
 """
 
 from __future__ import annotations
@@ -12,18 +16,14 @@ import asyncio
 import datetime as dt
 import os
 import random
-import sys
 import time
 import uuid
 from _random import Random as Generator
 from functools import lru_cache, partial
 from hashlib import sha512
-from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
-from typing_extensions import override
-
-from effactor_interpreters.simulation.internals.patches import Patches, ProxyMeta, added
+from effactor_interpreters.simulation.internals.patches import Patches, added
 from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
     current_threads,
@@ -35,8 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
     from effactor_interpreters.simulation.world.randomness import Randomness
 
-_REAL = dt.datetime  # that of the standard library, whatever the name stands for elsewhere
-_REAL_DATE = dt.date
+_REAL_NOW: Final = vars(dt.datetime)["now"]
 _WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
 
 
@@ -62,9 +61,9 @@ def install(patches: Patches) -> None:
     patches.put_inside(current_clocks, time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(current_clocks, time, "strftime", partial(_strftime, time.strftime))
     patches.put_inside(current_threads, time, "sleep", SimulatedThreads.sleep)
-    for real, proxy in _PROXIES.items():
-        patches.put_for_users(real, proxy)
-    patches.put_for_users(dt, _module)
+    patches.put_in_c_class(dt.datetime, "now", classmethod(_now))
+    patches.put_in_c_class(dt.datetime, "utcnow", classmethod(_utcnow))
+    patches.put_in_c_class(dt.date, "today", classmethod(_today))
     _install_entropy(patches)
 
 
@@ -88,64 +87,22 @@ def _broken_down(real: Any, clocks: Clocks, seconds: float | None = None) -> Any
     return real(clocks.wall_seconds() if seconds is None else seconds)
 
 
-class VirtualDate(_REAL_DATE, metaclass=ProxyMeta):
-    """What the name `date` stands for in the user's modules, during a campaign."""
-
-    @override
-    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        """Make a real one; the inherited `today` still reads `time.time` for a subclass."""
-        return _REAL_DATE.__new__(_REAL_DATE if cls is VirtualDate else cls, *args, **kwargs)
-
-
-class VirtualDatetime(_REAL, metaclass=ProxyMeta):
-    """What the name `datetime` stands for in the user's modules, during a campaign."""
-
-    @override
-    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        """Make a real one."""
-        return _REAL.__new__(_REAL if cls is VirtualDatetime else cls, *args, **kwargs)
-
-    @override
-    @classmethod
-    def now(cls, tz: dt.tzinfo | None = None) -> Any:
-        """Return the virtual time of day, in a time zone or in the machine's own."""
-        clocks = current_clocks.get()
-        if clocks is None:
-            return super().now(tz)
-        moment = clocks.now()
-        local = moment.astimezone().replace(tzinfo=None) if tz is None else moment.astimezone(tz)
-        return cls._like(local)
-
-    @override
-    @classmethod
-    def today(cls) -> Any:
-        """Return the virtual time of day, in the machine's own time zone."""
-        return cls.now()
-
-    @override
-    @classmethod
-    def utcnow(cls) -> Any:
-        """Return the virtual time of day in UTC, without a time zone."""
-        clocks = current_clocks.get()
-        if clocks is None:
-            return super().utcnow()  # pyright: ignore[reportDeprecated]
-        return cls._like(clocks.now().replace(tzinfo=None))
-
-    @classmethod
-    def _like(cls, moment: dt.datetime) -> Any:
-        return moment if cls is VirtualDatetime else cls.combine(moment.date(), moment.timetz())
+def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
+    clocks = current_clocks.get()
+    if clocks is None:
+        real: dt.datetime = _REAL_NOW.__get__(None, cls)(tz)
+        return real
+    seconds, nanoseconds = divmod(clocks.wall_nanoseconds(), 1_000_000_000)
+    return cls.fromtimestamp(seconds, tz).replace(microsecond=nanoseconds // 1000)
 
 
-VirtualDatetime.__module__ = VirtualDate.__module__ = _REAL.__module__
-VirtualDatetime.__name__ = VirtualDatetime.__qualname__ = _REAL.__qualname__
-VirtualDate.__name__ = VirtualDate.__qualname__ = _REAL_DATE.__qualname__
+def _utcnow(cls: type[dt.datetime]) -> dt.datetime:
+    return _now(cls, dt.UTC).replace(tzinfo=None)
 
-_PROXIES: Final[dict[type, type]] = {_REAL: VirtualDatetime}
-if sys.version_info >= (3, 15):
-    _PROXIES[_REAL_DATE] = VirtualDate
 
-_module: Final = ModuleType("datetime", dt.__doc__)
-vars(_module).update(vars(dt) | {real.__name__: each for real, each in _PROXIES.items()})
+def _today(cls: type[dt.date]) -> dt.date:
+    """Do what the real one does up to Python 3.14; later, it reads the clock in C."""
+    return cls.fromtimestamp(time.time())
 
 
 _GREGORIAN: Final = 0x01B21DD213814000

@@ -19,6 +19,7 @@ from effactor_interpreters.runtime.system.child_stream import StartChild
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
 from effactor_interpreters.simulation.events.events import MessageArrival, is_cancellation, short
+from effactor_interpreters.simulation.servers.interleaving import Interleaving, interleaving_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable
@@ -83,6 +84,19 @@ class RecordedChoices:
     def repeatable_records(self) -> int | None:
         """How many records precede the first choice that a server has made; None without one."""
         return self._world.connections.repeatable_records
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """Why the result of the run may mislead, in words."""
+        return tuple(self._world.connections.warnings)
+
+    @property
+    def interleaving(self) -> Interleaving:
+        """Whether the statements of two tasks have overlapped."""
+        world = self._world
+        if not world.connections.requests:
+            return Interleaving.IMPOSSIBLE
+        return interleaving_of(world.record.entries, world.participants.clients.names)
 
     def why_runs_differ(self, usual: str) -> str:
         """Name the likely cause if a second run differs; it is *usual* without a database."""

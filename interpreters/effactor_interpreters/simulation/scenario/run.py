@@ -6,6 +6,7 @@ import warnings
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from contextvars import copy_context
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Generic, NamedTuple, TypeAlias, overload
@@ -37,6 +38,7 @@ from effactor_interpreters.simulation.choices.script import (
     Script,
     Tape,
     UniformRandom,
+    default,
 )
 from effactor_interpreters.simulation.choices.servers import RealServers, real_servers
 from effactor_interpreters.simulation.choices.token import Recording
@@ -56,6 +58,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.recording import RecordedChoices, deviation_in_words
 from effactor_interpreters.simulation.scenario.simulation import Simulation
+from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.simulated_world import Inside, SimulatedWorld
 from effactor_interpreters.simulation.world.findings import EARLY_TIMEOUT
 
@@ -180,8 +183,11 @@ class Run(Generic[A]):
 
     @property
     def digest(self) -> str:
-        """Hash of the trace and the result. The same token gives the same digest everywhere."""
-        return digest(self.trace, canonical(self.error if self.error is not None else self.value))
+        """Hash of the trace and the result. The same token gives the same digest everywhere.
+
+        With `servers` or `reset` it covers no values, because they may contain the real time.
+        """
+        return digest(repeatable_trace(self), repeatable_end(self))
 
     @property
     def seed(self) -> int:
@@ -212,6 +218,30 @@ class Run(Generic[A]):
 def has_passed(run: Run[Any]) -> bool:
     """Tell whether a run has come to its end without an error, and not only been excused."""
     return run.ok and EARLY_TIMEOUT not in run.allowed
+
+
+def repeatable_trace(run: Run[Any]) -> Trace:
+    """Return that part of a trace which is equal in all runs of its schedule.
+
+    A run with servers begins at the real time. That may be in any value, also in a signature or an
+    id, and in the length of a sleep. So only the kinds of events and their order must repeat, which
+    is all that a token needs.
+    """
+    if not run.servers:
+        return run.trace
+    return Trace(tuple(replace(each, subject=_kind_of(each.subject), time=0) for each in run.trace))
+
+
+def repeatable_end(run: Run[Any]) -> str:
+    """Write the same of its result or error."""
+    end = run.value if run.error is None else run.error
+    return _kind_of(end) if run.servers else canonical(end)
+
+
+def _kind_of(value: object) -> str:
+    if isinstance(value, DatabaseRequest):
+        return value.shape.partition(" ")[0]
+    return type(value).__name__
 
 
 class Setup(NamedTuple):
@@ -251,6 +281,14 @@ class Setup(NamedTuple):
             raise world.connections.trouble.with_traceback(None)
         return run
 
+    def warm_up(self) -> BaseException | None:
+        """Run the default order once, if `reset` can undo that; return its error.
+
+        What a process does only once, such as filling a cache, is then in no run that counts. A
+        replay begins so too, or a token would not fit in another process.
+        """
+        return None if self.conditions.servers.reset is None else self.run(default).error
+
     def repeat(self, chooser: Retracing) -> Run[Any]:
         """Run the scenario as the chooser's script says, within `guarded()`."""
         run = self.run(chooser, chooser.script, chooser.mode)
@@ -267,6 +305,7 @@ def run_in(world: SimulatedWorld, scenario: Any, max_steps: int) -> Run[Any]:
     value: Any = None
     error: BaseException | None = None
     patches = Patches()
+    server_setup.set_clock(world)
     with Inside(world):
         simulation = Simulation(world, max_steps)
         if world.footprints is not None:
@@ -390,7 +429,8 @@ def simulate(
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.
         servers: URLs of real Postgres and Redis servers that the scenario may reach, see `explore`.
-        reset: A function that is called before the run, outside of the simulation.
+        reset: A function that is called before each run, outside of the simulation. With it, a
+            first run only warms up, see `explore`.
 
     Returns:
         The run. `Run.error` is the exception of the scenario; it is not raised here.
@@ -409,4 +449,6 @@ def simulate(
     conditions = given.checked("simulate")
     with guarded():
         chooser = sampled(UniformRandom(f"{seed}:schedule"), conditions, str(seed))
-        return Setup(scenario, seed, max_steps, conditions).run(chooser)
+        setup = Setup(scenario, seed, max_steps, conditions)
+        setup.warm_up()
+        return setup.run(chooser)

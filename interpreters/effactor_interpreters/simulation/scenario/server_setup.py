@@ -2,15 +2,22 @@
 
 Invariants:
 
-* The library sends no statement or command that changes a user's data. Only `reset` does.
+* The library sends no statement or command that changes a user's data, but for the expiry of keys
+  in Redis. Only `reset` does.
+* Each run begins at the real time, just after `reset`. So nothing that the servers, `reset` or a
+  fixture have written before lies in its future.
 * Two searches never use one database at the same time, whether in one process or in several: each
   would see the other's rows, and report failures that no schedule explains.
+
+Rejected: one time for all runs of a search, kept in its tokens. Postgres's clock would be minutes
+ahead in the last run, and months ahead in the replay of a saved token.
 """
 
 from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from contextlib import suppress
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Final
@@ -105,6 +112,12 @@ def call_reset(reset: Callable[[], object]) -> None:
             raise
 
 
+def set_clock(world: SimulatedWorld) -> None:
+    """Let a run that shares data with the outside begin at the real time."""
+    if world.conditions.servers:
+        world.clocks.began = time.time_ns() // 1000 * 1000  # `datetime` has microseconds
+
+
 def listen(world: SimulatedWorld) -> None:
     """Let the addresses of the servers lead to them, in the network of a run that begins."""
     servers: dict[ServerAddress, RealServer[ServerLink]] = {}
@@ -114,8 +127,11 @@ def listen(world: SimulatedWorld) -> None:
             world.connections.state(PostgresWatchers).watchers.append(watcher)
         if url.endpoint not in servers:
             servers[url.endpoint] = _server_for(world.connections, url, watcher)
+        server = servers[url.endpoint]
+        if isinstance(server, RedisServer) and isinstance(watcher, RedisWatcher):
+            server.let_keys_expire(watcher)
         for address in _resolved(url.address):
-            world.loop().open_network().outside[address] = servers[url.endpoint].connect
+            world.loop().open_network().outside[address] = server.connect
 
 
 def remarks(world: SimulatedWorld) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
 from effactor_interpreters.simulation.internals.current import Current
-from effactor_interpreters.simulation.servers.sql_text import use_of_chance, use_of_clock
+from effactor_interpreters.simulation.servers.sql_text import use_of_chance
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -13,17 +13,18 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.events.events import SimulatedEvent
+    from effactor_interpreters.simulation.world.actor_clocks import Clocks
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
     from effactor_interpreters.simulation.world.scheduling import EventScheduler
 
 _WITHOUT_RESET: Final = (
-    "what earlier runs have left in the database; pass reset=, a function that empties it before "
-    "each run"
+    "what earlier runs have left in the database or in a cache; pass reset=, a function that "
+    "empties the database before each run, and the first run only warms up"
 )
 _INCOMPLETE_RESET: Final = (
     "what reset leaves in the database, such as the counters of ids (TRUNCATE ... RESTART "
-    "IDENTITY resets them), or "
+    "IDENTITY resets them); or the real time, at which each run begins; or "
 )
 
 
@@ -41,6 +42,7 @@ class OpenConnections:
     """The connections of one run.
 
     Attributes:
+        clocks: Tell the virtual time.
         participants: Who sends a request.
         record: Gets what becomes of it.
         scheduler: Makes its events and timers.
@@ -52,7 +54,7 @@ class OpenConnections:
         at_kill: What to call with a replica that is killed, to close its connections.
         before_end: What to call before the tasks that are left are ended.
         after_end: What to call after that, to close the real connections.
-        before_script: What to call with the source of a script of Redis, before it is called.
+        warnings: Why the result of the run may mislead, in words.
         trouble: Why a server could not be used, which ends the search; None if all went well.
         repeatable_records: How many records the trace had when a server first chose between
             waiting statements. After these, correct code may do something else in a second run.
@@ -61,6 +63,7 @@ class OpenConnections:
 
     def __init__(
         self,
+        clocks: Clocks,
         participants: Participants,
         record: RunRecord,
         scheduler: EventScheduler,
@@ -68,6 +71,7 @@ class OpenConnections:
         *,
         has_reset: bool,
     ) -> None:
+        self.clocks = clocks
         self.participants = participants
         self.record = record
         self.scheduler = scheduler
@@ -79,7 +83,7 @@ class OpenConnections:
         self.before_step: list[Callable[[], None]] = []
         self.before_end: list[Callable[[], None]] = []
         self.after_end: list[Callable[[], None]] = []
-        self.before_script: list[Callable[[bytes], None]] = []
+        self.warnings: dict[str, None] = {}
         self.trouble: ConnectionError | None = None
         self.repeatable_records: int | None = None
         self._has_reset = has_reset
@@ -94,9 +98,7 @@ class OpenConnections:
         return cast("D", self._states[kind])  # it was made by `kind`
 
     def check_sql(self, database: str, sql: str, place: str) -> None:
-        """Note what in some SQL depends on the clock or the random numbers of a database."""
-        if name := use_of_clock(sql):
-            self.leave_out(f"other times of {database}'s clock ({name} in {place})")
+        """Note what in some SQL depends on the random numbers of a database."""
         if name := use_of_chance(sql):
             self.leave_out(f"other random numbers of {database} ({name} in {place})")
 
@@ -125,7 +127,7 @@ class OpenConnections:
 
     def remarks(self) -> list[str]:
         """Say what the report of a failure should add about the databases."""
-        remarks = list(self._remarks)
+        remarks = [*(f"{warning}." for warning in self.warnings), *self._remarks]
         if self._uncontrolled:
             remarks.append(f"The simulator could not choose {', or '.join(self._uncontrolled)}.")
         return remarks

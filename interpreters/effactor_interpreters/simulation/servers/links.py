@@ -179,6 +179,11 @@ class ServerLink(ABC):
         """Whether closing it ends a transaction, which a report shows."""
         return False
 
+    @property
+    def owes_commit(self) -> bool:
+        """Whether a step of its own has yet to commit its request, before the client may know."""
+        return False
+
     def began_to_wait(self) -> None:  # noqa: B027 - optional
         """Learn that its request waits for another link."""
 
@@ -271,7 +276,7 @@ class ServerLink(ABC):
 
     def deliver(self) -> None:
         """Give the client what the server has sent, if that is complete."""
-        if self.is_busy:
+        if self.is_busy or self.owes_commit:
             return
         for error in self.errors:
             self.note("failed", f"failed: {error}")

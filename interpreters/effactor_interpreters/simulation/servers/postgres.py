@@ -11,12 +11,20 @@ Invariants:
   reply the server sends it. The client sees neither the Sync nor its reply.
 * A request to cancel reaches the server only while the statement waits. Otherwise its signal could
   hit a later statement, by chance.
+* The implicit commit of a statement that may change rows is a step of its own, so that another
+  statement can run before it. In the extended protocol the commit is the Sync, which the link keeps
+  back. A simple query gets BEGIN and COMMIT around it. The client sees the same replies as without
+  that, and sees them only after the commit.
 
 Rejected:
 
 * Ending a deadlock ourselves, to save the second: the error would not be the server's, and PL/pgSQL
   could not catch it.
 * Passing TLS through: nothing could tell where a request ends.
+* Letting the server's clock follow virtual time. That needs a private server under libfaketime; or
+  real sleeps. So the verdict only says when the two clocks were apart.
+* Asking the server whether a statement has written, to save the step of its commit. `nextval` does
+  so only at each 32nd call, and the runs of a schedule would differ.
 """
 
 from __future__ import annotations
@@ -26,11 +34,12 @@ import re
 from collections import deque
 from functools import partial
 from graphlib import CycleError, TopologicalSorter
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar
 
 from typing_extensions import override
 
 from effactor._arguments import imported
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.sandbox.escapes import escape
@@ -45,7 +54,12 @@ from effactor_interpreters.simulation.servers.links import (
     connect_to,
 )
 from effactor_interpreters.simulation.servers.requests import RequestRole
-from effactor_interpreters.simulation.servers.sql_text import is_routine, short_error, short_sql
+from effactor_interpreters.simulation.servers.sql_text import (
+    is_routine,
+    may_change_rows,
+    short_error,
+    short_sql,
+)
 from effactor_interpreters.simulation.world.commits import may_commit
 
 if TYPE_CHECKING:
@@ -76,6 +90,10 @@ _DEADLOCK: Final = "40P01"
 """The SQLSTATE `deadlock_detected`."""
 _SHOWN: Final = 2
 """So many statements of one request are shown."""
+
+CLOCK_IS_BEHIND: Final = (
+    "Postgres's clock did not follow the sleeps: now() was behind by over a second for a statement"
+)
 
 
 class PostgresWatcher:
@@ -175,6 +193,18 @@ class PostgresWatchers:
         """Leave them open: they last for the campaign."""
 
 
+class _OwedCommit(NamedTuple):
+    """The implicit commit of a request, which the server has not got yet.
+
+    Attributes:
+        text: The short form of the request.
+        is_simple: Whether that is a simple query.
+    """
+
+    text: str
+    is_simple: bool
+
+
 class PostgresLink(ServerLink):
     """A connection to Postgres.
 
@@ -194,13 +224,14 @@ class PostgresLink(ServerLink):
         self._prepared: dict[bytes, wire.PreparedSql] = {}
         self._described = wire.PreparedSql("")  # the statement that was prepared last
         self._sql = ""  # of the latest request
-        self._may_commit = False  # whether that request does
+        self._executed: list[str] = []  # all statements of that request
         self._has_started = False
         self._is_idle = True  # whether it is outside of a transaction
         self._is_copying = False  # whether the server waits for the data of COPY
         self._is_skipping = False  # whether the server ignores all up to a Sync, after an error
         self._listens = False
-        self._hides_ready = False
+        self._hidden: deque[bytes] = deque()  # the kinds of the next replies that are only for us
+        self._owed: _OwedCommit | None = None
 
     @property
     def pid(self) -> int:
@@ -217,12 +248,30 @@ class PostgresLink(ServerLink):
     def is_in_transaction(self) -> bool:
         return not self._is_idle
 
+    @property
+    @override
+    def owes_commit(self) -> bool:
+        return self._owed is not None and not self.is_closed
+
+    @override
+    def serve_now(self) -> bool:
+        if super().serve_now():
+            return True
+        # The lock for which it waits may be that of a commit which needs no turn of the loop.
+        committing = [
+            each for each in self._postgres.links if each.owes_commit and not each.is_busy
+        ]
+        return self.is_busy and any(each.serve_now() for each in committing)
+
     # ------------------------------------------------------------ requests
 
     @override
     def take_request(self) -> OutgoingRequest | None:
         if not self._has_started:
             return self._take_first_request()
+        if self._owed is not None:
+            role = RequestRole.IMPLICIT_COMMIT
+            return OutgoingRequest(self._owed.text, self._commit, role, may_commit=True)
         messages: list[wire.WireMessage] = []
         for message in wire.messages_in(self.from_client):
             if message.kind == wire.TERMINATE:
@@ -258,7 +307,6 @@ class PostgresLink(ServerLink):
             return OutgoingRequest("(cancel the statement)", partial(self._cancel, pid))
         self._has_started = True
         self._postgres.has_logins = True
-        self._postgres.check_sql(message.decode(errors="replace").replace("\0", " "), "a setting")
         return OutgoingRequest("(log in)", partial(self._log_in, message), RequestRole.ROUTINE)
 
     def _request_of(self, messages: Sequence[wire.WireMessage]) -> OutgoingRequest:
@@ -266,15 +314,18 @@ class PostgresLink(ServerLink):
         del self.from_client[: len(data)]
         kinds = [message.kind for message in messages]
         send = partial(self._send, data, kinds)
-        self._may_commit = False
+        self._executed.clear()
         executed = [each for each in map(self._read, messages) if each is not None]
         role = RequestRole.of(is_routine=is_routine(self._sql))
         if executed:
-            return OutgoingRequest(_joined(executed), send, role, self._may_commit)
+            text = _joined(executed)
+            if role is RequestRole.STATEMENT and self._commits_implicitly(kinds):
+                return OutgoingRequest(text, partial(self._send_uncommitted, data, kinds, text))
+            return OutgoingRequest(text, send, role, self._may_commit())
         if any(kind in wire.COPY_ENDS for kind in kinds):
             return OutgoingRequest("(the data of COPY)", send)
         if wire.PARSE in kinds and role is RequestRole.STATEMENT:
-            text = f"(prepare) {short_sql(self._sql)}"
+            text = f"(prepare) {short_sql(self._sql, quotes_names=True)}"
             return OutgoingRequest(text, send, RequestRole.PREPARATION)
         if wire.EXECUTE in kinds:
             return OutgoingRequest("(fetch more rows)", send, role)
@@ -299,9 +350,41 @@ class PostgresLink(ServerLink):
         else:
             return None
         self._postgres.check_statement(self._sql)
-        if not is_routine(self._sql):
-            self._may_commit |= may_commit(self._sql, in_transaction=self.is_in_transaction)
-        return short_sql(self._sql, parameters)
+        self._executed.append(self._sql)
+        return short_sql(self._sql, parameters, quotes_names=True)
+
+    def _may_commit(self) -> bool:
+        """Tell whether the latest request may make changes permanent."""
+        statements = [sql for sql in self._executed if not is_routine(sql)]
+        return any(may_commit(sql, in_transaction=self.is_in_transaction) for sql in statements)
+
+    def _commits_implicitly(self, kinds: Sequence[bytes]) -> bool:
+        """Tell whether the latest request is a whole transaction that may change rows."""
+        is_whole = kinds == [wire.QUERY] or kinds[-1] == wire.SYNC
+        is_outside = self._is_idle and not self._is_skipping
+        # One for each distinct statement: `executemany` may have thousands.
+        sql = "\n;".join(dict.fromkeys(self._executed))
+        return is_whole and is_outside and may_change_rows(sql)
+
+    def _send_uncommitted(self, data: bytes, kinds: Sequence[bytes], text: str) -> None:
+        self._owed = _OwedCommit(text, is_simple=kinds[-1] == wire.QUERY)
+        self._is_idle = False
+        if self._owed.is_simple:
+            self._hidden += (wire.COMMAND_COMPLETE, wire.READY, wire.READY)
+            self._send(wire.query(b"BEGIN") + data, [wire.QUERY, wire.QUERY])
+        else:
+            self._send(data.removesuffix(wire.SYNC_MESSAGE) + wire.FLUSH_MESSAGE, kinds[:-1])
+
+    def _commit(self) -> None:
+        """End the transaction of a request; after an error, the server rolls it back."""
+        assert self._owed is not None
+        is_simple = self._owed.is_simple
+        self._owed = None
+        if is_simple:
+            self._hidden.append(wire.COMMAND_COMPLETE)
+            self._send(wire.query(b"COMMIT"), [wire.QUERY])
+        else:
+            self._send(wire.SYNC_MESSAGE, [wire.SYNC])
 
     def _log_in(self, message: bytes) -> None:
         self._due.append(wire.LOGIN)
@@ -333,7 +416,7 @@ class PostgresLink(ServerLink):
     def ask_for_pushes(self) -> None:
         # Within a transaction the server keeps notifications back, and Sync would end a pipeline.
         if self._listens and self._is_idle and not (self._due or self._is_skipping):
-            self._hides_ready = True
+            self._hidden.append(wire.READY)
             self._send(wire.SYNC_MESSAGE, [wire.SYNC])
 
     # ------------------------------------------------------------ replies
@@ -342,9 +425,11 @@ class PostgresLink(ServerLink):
     def parse(self) -> None:
         start = 0
         for message in wire.messages_in(self.from_server):
-            if message.kind == wire.READY and self._hides_ready:
-                self._hides_ready = False
+            if self._hidden and message.kind == self._hidden[0]:
+                self._hidden.popleft()
             else:
+                if message.kind == wire.READY:
+                    self._hidden.clear()  # a COMMIT that fails is not completed
                 self.for_client.extend(self.from_server[start : message.end])
             start = message.end
             self._learn(message)
@@ -388,6 +473,8 @@ class PostgresLink(ServerLink):
         while self._due and wire.READY not in self._due[0]:
             self._due.popleft()
         self._is_skipping = not self._due
+        if self._owed is not None:
+            self._commit()  # its locks are free already, so no step is needed
         if wire.error_field(body, b"C") == _DEADLOCK:
             self._postgres.connections.note_server_choice("other victims of a deadlock")
 
@@ -425,6 +512,10 @@ class PostgresServer(RealServer[PostgresLink]):
     def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
         was_open = [link for link in self.links if link.is_in_transaction or link is acting]
         super().step(acting, send)
+        request = None if acting is None else acting.request
+        is_statement = request is not None and request.role is RequestRole.STATEMENT
+        if is_statement and self.connections.clocks.true_nanoseconds() > SECOND:
+            self.connections.warnings[CLOCK_IS_BEHIND] = None
         if not all(link.is_in_transaction for link in was_open):
             try:
                 for look in self.connections.after_transaction:
@@ -432,15 +523,12 @@ class PostgresServer(RealServer[PostgresLink]):
             except OSError as error:
                 raise self.connections.lose(self.url, error) from error
 
-    def check_sql(self, sql: str, place: str) -> None:
-        """Note what in some SQL depends on the server's clock or random numbers."""
-        self.connections.check_sql("Postgres", sql, place)
-
     def check_statement(self, sql: str) -> None:
-        """The same for a statement, and for the defaults of a table to which it adds rows."""
-        self.check_sql(sql, "a statement")
+        """Note the random numbers in a statement, and in the defaults of a table that it fills."""
+        check = partial(self.connections.check_sql, "Postgres")
+        check(sql, "a statement")
         for table in _INSERT.findall(sql):
-            self.check_sql(self._watcher.defaults.get(table, ""), f"a default of {table}")
+            check(self._watcher.defaults.get(table, ""), f"a default of {table}")
 
     @override
     def do_all_wait(self) -> bool:

@@ -54,6 +54,7 @@ LOGIN_CONTINUES: Final = frozenset((0, 12))
 """The codes of `AUTHENTICATION` after which the server sends more: success, and SASL's last."""
 
 SYNC_MESSAGE: Final = SYNC + (4).to_bytes(4)
+FLUSH_MESSAGE: Final = b"H" + (4).to_bytes(4)
 
 _HEAD: Final = 5
 """Bytes before the body: the kind, and a length that counts itself."""
@@ -78,6 +79,11 @@ def messages_in(data: bytearray) -> Iterator[WireMessage]:
             return
         yield WireMessage(bytes(data[start : start + 1]), bytes(data[start + _HEAD : end]), end)
         start = end
+
+
+def query(sql: bytes) -> bytes:
+    """Make the message of a simple query."""
+    return QUERY + (len(sql) + _HEAD).to_bytes(4) + sql + b"\0"
 
 
 def cancel_request(key: bytes) -> bytes:

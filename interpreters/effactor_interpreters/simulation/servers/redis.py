@@ -9,10 +9,7 @@ Invariants:
   timer of the simulation unblocks it.
 * A published message arrives in the step that publishes it: each link that has subscribed gets a
   PING, before whose reply the server sends it. The client sees neither the PING nor its reply.
-
-Rejected:
-
-* Letting keys expire on virtual time: for that, the library would have to delete a user's data.
+* Keys expire on virtual time: see `redis_expiry`.
 """
 
 from __future__ import annotations
@@ -28,7 +25,6 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from typing_extensions import override
 
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
-from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.servers.links import (
     TLS_HANDSHAKE,
@@ -37,19 +33,19 @@ from effactor_interpreters.simulation.servers.links import (
     ServerLink,
     connect_to,
 )
+from effactor_interpreters.simulation.servers.redis_expiry import KeyExpiry, on_real_time
 from effactor_interpreters.simulation.servers.redis_messages import (
     ERRORS,
     PUSH,
     RedisCommand,
     ReplyReader,
     commands_in,
-    script_uses_clock,
 )
 from effactor_interpreters.simulation.servers.requests import RequestRole
 
 if TYPE_CHECKING:
     import socket
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from effactor_interpreters.simulation.choices.servers import ServerUrl
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
@@ -105,7 +101,7 @@ class RedisWatcher:
         if reply.startswith(b"-NOPERM"):
             raise ConnectionError(
                 f"{reply[1:].decode().strip()}; name a user in the URL who may run CLIENT, SELECT "
-                "and SCRIPT LOAD, while the code under test keeps its own"
+                "and scripts on all keys, while the code under test keeps its own"
             )
         if reply.startswith(ERRORS):
             raise ConnectionError(reply[1:].decode(errors="replace").strip())
@@ -132,6 +128,7 @@ class RedisLink(ServerLink):
     Attributes:
         client_id: Its id in the server; empty until it has sent a command that blocks.
         may_block: Whether its latest command is one that blocks.
+        watched: The keys whose change would abort its next transaction.
     """
 
     ends_while_waiting: ClassVar[bool] = True
@@ -140,6 +137,7 @@ class RedisLink(ServerLink):
         super().__init__(server, client, address)
         self.client_id: bytes = b""
         self.may_block: bool = False
+        self.watched: list[bytes] = []
         self._redis = server
         self._due: deque[_DueReply] = deque()
         self._reader = ReplyReader()
@@ -198,7 +196,11 @@ class RedisLink(ServerLink):
         elif not is_counted:
             self._has_subscribed = True
         self._is_in_multi = name == "MULTI" or (self._is_in_multi and name not in _TRANSACTION_ENDS)
-        self.write(command.encode())
+        if name == "WATCH":
+            self.watched += command.words[1:]
+        elif name == "UNWATCH" or name in _TRANSACTION_ENDS:
+            self.watched.clear()
+        self.write(on_real_time(command, self._redis.time_of_day).encode())
 
     def _send_blocking(self, command: RedisCommand, timeout_index: int) -> None:
         words = list(command.words)
@@ -272,13 +274,34 @@ class RedisLink(ServerLink):
 
 
 class RedisServer(RealServer[RedisLink]):
-    """Redis during one run."""
+    """Redis during one run.
+
+    Attributes:
+        time_of_day: The virtual time of the latest step, as `time.time_ns` shows it.
+    """
 
     def __init__(self, connections: OpenConnections, url: ServerUrl, watcher: RedisWatcher) -> None:
         super().__init__(connections, url)
         self.watcher: RedisWatcher = watcher
-        self._scripts: set[bytes] = set()
-        connections.before_script.append(self.load_script)
+        self.time_of_day: int = 0
+        self._expiries: dict[RedisWatcher, KeyExpiry] = {}
+
+    def let_keys_expire(self, watcher: RedisWatcher) -> None:
+        """Let the keys of a watcher's database expire on virtual time."""
+        self._expiries[watcher] = KeyExpiry(watcher.call)
+
+    @override
+    def step(self, acting: ServerLink | None, send: Callable[[], object]) -> None:
+        now = self.connections.clocks.true_nanoseconds()
+        self.time_of_day = self.connections.clocks.began + now
+
+        def expire_and_send() -> None:
+            watched = [key for link in self.links for key in link.watched]
+            for expiry in self._expiries.values():
+                expiry.advance_to(now, watched)
+            send()
+
+        super().step(acting, expire_and_send)
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> RedisLink:
@@ -288,24 +311,8 @@ class RedisServer(RealServer[RedisLink]):
         """Note what in a command the simulator cannot control, or refuse it."""
         if command.name == "CLIENT" and command.words[1:2] == [b"REPLY"]:
             raise escape("CLIENT REPLY", "a step ends with the reply of Redis, so leave it on")
-        if command.uses_clock():
-            self._uses_clock(command.name)
-        elif command.uses_chance():
+        if command.uses_chance():
             self.connections.leave_out(f"other random numbers of Redis ({command.name})")
-
-    def _uses_clock(self, place: str) -> None:
-        words = f"other times of Redis's clock, by which keys expire ({place})"
-        self.connections.leave_out(words)
-
-    def load_script(self, source: bytes) -> None:
-        """Let the server know a script. Otherwise, only the first run would have to load it."""
-        if source in self._scripts:
-            return
-        self._scripts.add(source)
-        if script_uses_clock(source):
-            self._uses_clock("a script")
-        with moved_to(None), suppress(ConnectionError):  # the client gets the same error
-            self.watcher.call(b"SCRIPT", b"LOAD", source)
 
     @override
     def do_all_wait(self) -> bool:

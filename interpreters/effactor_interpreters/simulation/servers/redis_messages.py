@@ -27,8 +27,6 @@ _WITHOUT_KEY: Final = frozenset(
 _LAST_IS_TIMEOUT: Final = frozenset(
     ("BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX")
 )
-_EXPIRY_OPTIONS: Final = frozenset((b"EX", b"PX", b"EXAT", b"PXAT"))
-_CLOCK: Final = frozenset(("SETEX", "PSETEX", "TIME", "XCLAIM", "XAUTOCLAIM"))
 _CHANCE: Final = frozenset(("SPOP", "SRANDMEMBER", "RANDOMKEY", "HRANDFIELD", "ZRANDMEMBER"))
 
 
@@ -74,27 +72,9 @@ class RedisCommand:
                     return index + 1
         return None
 
-    def uses_clock(self) -> bool:
-        """Tell whether what it does depends on the server's clock."""
-        name = self.name
-        if name in {"SET", "GETEX", "HSETEX", "HGETEX"}:
-            options = self.words[3:] if name == "SET" else self.words[2:]
-            return any(word.upper() in _EXPIRY_OPTIONS for word in options)
-        if name in {"EVAL", "SCRIPT"}:
-            return any(map(script_uses_clock, self.words[1:3]))
-        if name == "XADD":
-            return b"*" in self.words
-        return name in _CLOCK or "EXPIRE" in name or name.endswith("TTL")
-
     def uses_chance(self) -> bool:
         """Tell whether the server draws its reply at random."""
         return self.name in _CHANCE
-
-
-def script_uses_clock(source: bytes) -> bool:
-    """Tell whether a script in Lua seems to let a key expire, or to read the time."""
-    lower = source.lower().replace(b'"', b"'")
-    return any(word in lower for word in (b"expire", b"'time'", b"'ex'", b"'px'", b"setex'"))
 
 
 def commands_in(data: bytearray) -> Iterator[tuple[RedisCommand, int]]:

@@ -32,8 +32,16 @@ class RequestRole(Enum):
     PREPARATION = auto()
     """It prepares a statement. That may decide a race: it takes locks, and can take a snapshot."""
 
+    IMPLICIT_COMMIT = auto()
+    """It commits a statement that was sent outside of a transaction, and has the text of that."""
+
     ROUTINE = auto()
     """Drivers send it by themselves, as to log in."""
+
+    @property
+    def is_essential(self) -> bool:
+        """Whether it reads or changes data, or makes a change visible."""
+        return self in {RequestRole.STATEMENT, RequestRole.IMPLICIT_COMMIT}
 
     @classmethod
     def of(cls, *, is_routine: bool) -> RequestRole:
@@ -60,7 +68,15 @@ class DatabaseRequest:
     @classmethod
     def of(cls, sender: str, text: str, role: RequestRole) -> DatabaseRequest:
         """Make one from its text."""
-        return cls(_VALUES.sub("", text), text, sender, role)
+        shape = _VALUES.sub("", text)
+        if role is RequestRole.IMPLICIT_COMMIT:
+            shape = f"COMMIT {shape}"
+        return cls(shape, text, sender, role)
+
+    @property
+    def label(self) -> str:
+        """Its text in a diagram."""
+        return "COMMIT (implicit)" if self.role is RequestRole.IMPLICIT_COMMIT else self.text
 
     def expect(
         self, connections: OpenConnections, path: str, action: Callable[[], object]
@@ -68,13 +84,14 @@ class DatabaseRequest:
         """Let it happen in a later step, at the database of that path."""
         # By default, statements wait for all other requests. So a task that has to connect first
         # does not fall behind, and the default order already interleaves the transactions.
-        is_prompt = self.role is not RequestRole.STATEMENT
+        is_prompt = not self.role.is_essential
         connections.requests += 1
         return connections.scheduler.expect(self.sender, path, {self: action}, prompt=is_prompt)
 
     @override
     def __str__(self) -> str:
-        return f"{short(self.sender)} ran `{self.text}`"
+        verb = "committed" if self.role is RequestRole.IMPLICIT_COMMIT else "ran"
+        return f"{short(self.sender)} {verb} `{self.text}`"
 
 
 @dataclass(frozen=True, slots=True)

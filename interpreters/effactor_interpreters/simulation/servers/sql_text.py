@@ -26,6 +26,7 @@ _COLUMNS: Final = 24
 _HIDDEN: Final = re.compile(
     r"""
     (?P<comment> --[^\n]* | /\*.*?\*/ )
+    | (?P<name> "[^"]*" )
     | \b[eE]'(?:[^'\\]|\\.|'')*'
     | '(?:[^']|'')*(?:'|\Z)
     | (?P<tag>\$(?:[^\W\d]\w*)?\$) .*? (?:(?P=tag)|\Z)
@@ -33,7 +34,9 @@ _HIDDEN: Final = re.compile(
     re.DOTALL | re.VERBOSE,
 )
 _SECRET: Final = re.compile(r"(?i)passw|secret|token|\bpin\b|pragma\s+\w*key")
-_LITERAL: Final = re.compile(r"\"[^\"]*\"|(?<![\w$])\d[\w.]*")
+_NUMBER: Final = re.compile(r"(?<![\w$])\d[\w.]*")
+_IN_QUOTES: Final = re.compile(r'"[^"]*"')
+_PLAIN_NAME: Final = re.compile(r"[a-z_][a-z0-9_]*")
 _CAST: Final = re.compile(r"::\w+(?: WITH(?:OUT)? TIME ZONE| PRECISION)?(?:\([\d, ]*\))?")
 _LABEL: Final = re.compile(r"(\w+)\.(\w+) AS \1_\2\b")
 _ONE_TABLE: Final = re.compile(r"\b(?:FROM|UPDATE|INTO) (\w+)")
@@ -56,21 +59,23 @@ _ROUTINE: Final = re.compile(
 )
 """What drivers and SQLAlchemy ask when they connect, or when a pool checks a connection."""
 
-_CLOCK: Final = re.compile(
-    r"(?i)\b(?:now|\w+_timestamp|timeofday|pg_sleep\w*|uuidv7|uuid_generate_v1\w*)\b(?=\s*\()"
-    r"|\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|(?:lock|statement)_timeout)\b"
-    r"|(?<=')now(?=')|\bunixepoch(?=\(\))|\bpg_(?:cancel|terminate)_backend\b"
-)
-"""What reads the server's clock, or sends a signal that arrives after some real time."""
+_CHANGES_ROWS: Final = re.compile(r"(?i)[\s(]*(?:insert|update|delete|merge|with|select)\b")
+_ONLY_READS: Final = re.compile(r"(?is)\s*select\b(?!.*(?:\(|\bfor\b|\binto\b))")
+"""A SELECT without a call of a function, a lock of rows, or a new table."""
 
 _CHANCE: Final = re.compile(
     r"(?i)\b(?:random\w*|gen_random_\w+|gen_salt|uuidv4|uuid_generate_v4)(?=\s*\()|\btablesample\b"
 )
 
 
-def short_sql(sql: str, parameters: Sequence[object] = ()) -> str:
-    """Write a statement in one short line, with those parameters that are numbers."""
-    text = _without_values(sql)
+def short_sql(sql: str, parameters: Sequence[object] = (), *, quotes_names: bool = False) -> str:
+    """Write a statement in one short line, with those parameters that are numbers.
+
+    Args:
+        quotes_names: Whether double quotes always hold a name, as in Postgres. SQLite takes "text"
+            for a value if no column has that name.
+    """
+    text = _without_values(sql, quotes_names=quotes_names)
     if not _SECRET.search(sql):
         text = _with_numbers(text, parameters)
     if len(text) <= _WIDTH:
@@ -83,10 +88,17 @@ def short_sql(sql: str, parameters: Sequence[object] = ()) -> str:
 
 
 @lru_cache(maxsize=1024)
-def _without_values(sql: str) -> str:
-    text = _HIDDEN.sub(lambda found: " " if found["comment"] else "'...'", sql)
+def _without_values(sql: str, *, quotes_names: bool) -> str:
+    def shown(found: re.Match[str]) -> str:
+        name = found["name"]
+        if name is None:
+            return " " if found["comment"] else "'...'"
+        # Django quotes all names, and most need no quotes.
+        return name[1:-1] if quotes_names and _PLAIN_NAME.fullmatch(name[1:-1]) else name
+
+    text = _HIDDEN.sub(shown, sql)
     if _SECRET.search(sql):
-        text = _LITERAL.sub("...", text)  # SQLite takes "text" for a value, too
+        text = _NUMBER.sub("...", text if quotes_names else _IN_QUOTES.sub("...", text))
     text = " ".join(text.split()).removesuffix(";")
     text = _GENERATED.sub(r"\1...", text)
     text = _LABEL.sub(r"\1.\2", _CAST.sub("", text))
@@ -126,10 +138,13 @@ def is_routine(sql: str) -> bool:
 
 
 @lru_cache(maxsize=1024)
-def use_of_clock(sql: str) -> str:
-    """Name the first function or setting in a statement that reads the server's clock, or ""."""
-    found = _CLOCK.search(sql)
-    return "" if found is None else found[0].lower()
+def may_change_rows(sql: str) -> bool:
+    """Tell whether statements of Postgres may change or lock rows, and do nothing else.
+
+    Such statements mean the same between BEGIN and COMMIT. VACUUM, CALL and LOCK do not.
+    """
+    statements = [each for each in _HIDDEN.sub(" ", sql).split(";") if each.strip()]
+    return all(map(_CHANGES_ROWS.match, statements)) and not all(map(_ONLY_READS.match, statements))
 
 
 @lru_cache(maxsize=1024)

@@ -33,7 +33,7 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.footprints.footprint import Object, process
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.reports.explain import first
-from effactor_interpreters.simulation.scenario.run import has_passed
+from effactor_interpreters.simulation.scenario.run import has_passed, repeatable_trace
 from effactor_interpreters.simulation.world.record import current_record
 
 if TYPE_CHECKING:
@@ -242,10 +242,12 @@ def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
     gone = Counter(_went_wrong(failing)) - Counter(_went_wrong(passing))
     if gone:
         yield f"without {' and '.join(gone)}"
-    pairs = zip(failing.trace, passing.trace, strict=False)
-    here, there = next((pair for pair in pairs if not _same(*pair)), (None, None))
-    if here is None or there is None:
+    pairs = zip(repeatable_trace(failing), repeatable_trace(passing), strict=False)
+    index = next((index for index, pair in enumerate(pairs) if not _same(*pair)), None)
+    if index is None:
         return
+    here = failing.trace.records[index]
+    there = passing.trace.records[index]
     if here.kind not in {"crash", "fault"}:
         yield one_line(f"if {first(there, here)}", _WIDTH)
     # The first reply that differs, of those that both runs have.

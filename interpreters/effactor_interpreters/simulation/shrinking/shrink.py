@@ -7,7 +7,7 @@ more may be left out. A smaller run may also have quite other deviations, so som
 into a search through all tapes with fewer of them.
 
 Invariant: no single fault or deviation can be removed from the result, unless the time ended
-first. Then the result says so.
+first. Then the result says so, and a few more runs make sure that its last deviation is needed.
 
 Actors share nothing, so the outcome of a run depends only on the order in which each actor receives
 its messages. How the steps of several actors interleave makes no difference, and a strategy that
@@ -166,6 +166,8 @@ def shrink(
         shrinking.search()
         shrinking.lower_indices()
         shrinking.minimize()
+        if shrinking.minimal is not shrinking.best:
+            shrinking.cut_tail()
     script = shrinking.script
     may_be_smaller = bool(script.faults or script.deviations)
     is_cut_short = may_be_smaller and shrinking.minimal is not shrinking.best
@@ -304,6 +306,27 @@ class _Shrinking:
             # The rest of a level is no shorter, but there may be a fault less in it.
             if self._accept(run) and not self.script.faults:
                 return
+
+    def cut_tail(self) -> None:
+        """Keep only the first deviations, up to one without which the failure is gone.
+
+        This binary search does not end with the time: the report needs that deviation as the cause.
+        """
+        script = self.script
+        if isinstance(self.best.error, Livelock):
+            return  # its runs are long, and its report has no cause
+        too_few = -1
+        enough = len(script.deviations)
+        while enough - too_few > 1:
+            middle = (too_few + enough) // 2
+            shorter = replace(script, deviations=script.deviations[:middle])
+            run = self.repeat(Retracing(shorter, "places"))
+            self._count(run)
+            if same_finding(run.error, self.best.error):
+                self.best = run
+                enough = middle
+            else:
+                too_few = middle
 
     def lower_indices(self) -> None:
         """Take earlier options, where the run still fails."""

@@ -239,6 +239,7 @@ class SimulatedWorld:
         )
         has_reset = conditions.servers.reset is not None
         self.connections: OpenConnections = OpenConnections(
+            self.clocks,
             self.participants,
             self.record,
             self.scheduler,

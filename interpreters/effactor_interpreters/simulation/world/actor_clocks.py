@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.participants import Participants
 
-_EPOCH_SECONDS: Final = int(EPOCH.timestamp())
+_EPOCH_NANOSECONDS: Final = int(EPOCH.timestamp()) * SECOND
 
 
 class LocalClock:
@@ -76,6 +76,7 @@ class Clocks:
     """The times that the clocks of actors show, also if a clock is wrong.
 
     Attributes:
+        began: The time of day at which the run began, as `time.time_ns` shows it.
         wrong: By path, the clocks that are wrong, or have been.
         offer_fault: Gets the path of an actor that uses its clock, and may make that clock wrong.
             None while the run has no faults.
@@ -88,6 +89,7 @@ class Clocks:
         timers: SimulatedTimers,
         footprints: Footprints | None,
     ) -> None:
+        self.began: int = _EPOCH_NANOSECONDS
         self.wrong: dict[str, LocalClock] = {}
         self.offer_fault: Callable[[str], None] | None = None
         self._clock = clock
@@ -97,15 +99,16 @@ class Clocks:
 
     def now(self) -> datetime:
         """Return the time of day."""
-        return EPOCH + timedelta(microseconds=self._time_of_day() // 1000)
+        since_epoch = self.wall_nanoseconds() - _EPOCH_NANOSECONDS
+        return EPOCH + timedelta(microseconds=since_epoch // 1000)
 
     def wall_seconds(self) -> float:
         """Return the time of day as `time.time` does."""
-        return _EPOCH_SECONDS + self._time_of_day() / SECOND
+        return self.wall_nanoseconds() / SECOND
 
     def wall_nanoseconds(self) -> int:
         """Return the time of day as `time.time_ns` does."""
-        return _EPOCH_SECONDS * SECOND + self._time_of_day()
+        return self.began + self._time_of_day()
 
     def monotonic_nanoseconds(self) -> int:
         """Return the time that has passed as `time.monotonic_ns` does."""
@@ -133,6 +136,12 @@ class Clocks:
         if self.offer_fault is not None:
             self.offer_fault(path)
         return self.wrong.get(path)
+
+    def true_nanoseconds(self) -> int:
+        """Return the time that has passed for a server, whose clock no fault makes wrong."""
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)
+        return self._clock.nanoseconds
 
     def loop_seconds(self) -> float:
         """Return the time that has passed as the event loop does; no fault begins by that."""

@@ -45,8 +45,8 @@ if TYPE_CHECKING:
 _MINUTE: Final = 60
 _HOUR: Final = 60 * _MINUTE
 _DAY: Final = 24 * _HOUR
-# A simulation begins at midnight. So a run resumes in the next minute, in the afternoon, and late
-# in the evening of another day, month and year.
+# Without servers, a simulation begins at midnight. So a run resumes in the next minute, in the
+# afternoon, and late in the evening of another day, month and year.
 _DOWNTIMES: Final = (_MINUTE + 1, 13 * _HOUR + 7 * _MINUTE + 11, 403 * _DAY + 22 * _HOUR + 1_943)
 _MAX_TIMERS: Final = 3  # that get a downtime of their own, besides the last one
 

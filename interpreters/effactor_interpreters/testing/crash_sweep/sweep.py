@@ -157,7 +157,8 @@ def crash_sweep(
         servers: URLs of real Postgres and Redis servers that the steps, *setup* and *check* may
             reach, as for `explore`. SQLite needs no entry.
         reset: Is called before each run and before *setup*, outside of the simulation, as for
-            `explore`. It puts your own tables into their first state.
+            `explore`. It puts your own tables into their first state. With it, a first run only
+            warms up. With it or with *servers*, each run begins at the real time.
         orders: For a client, the number of orders of events to try; by default 10. More find rarer
             races between runs, and fewer are quicker.
         crashes: For a client, the most crashes of one trial; by default 1. Use 2 for a fault that
@@ -236,6 +237,9 @@ def crash_sweep(
     )
     with _sweeping():
         sweep = _Sweep(subject, needs_travel=temporal)
+        if reset is not None:
+            # It only warms up: what a process does once, such as filling a cache, is in no trial.
+            Execution(subject, Trial(0, 0 if is_client else None)).run()
         if token is not None:
             return sweep.replay(token)
         if is_client:
@@ -327,7 +331,11 @@ class _EachErrorOnce(logging.Filter):
 class _SweepVerdict(Verdict):
     @override
     def __str__(self) -> str:
-        return "\n".join([super().__str__(), *(f"  {line}" for line in self.left_out)])
+        if self.failure is not None:
+            return super().__str__()
+        headline = f"crash sweep with {self.runs:,} runs (seed {self.seed}): no failure"
+        warnings = [f"warning: {warning}" for warning in self.warnings]
+        return "\n  ".join([headline, *warnings, *self.left_out])
 
     __repr__ = __str__  # of `assert verdict.ok`, pytest shows its beginning and its end
 
@@ -347,6 +355,7 @@ class _Sweep:
         self._travel_errors: dict[str, Unencodable] = {}  # by their reasons
         self._travelled: set[str] = set()  # the texts of the steps
         self._not_covered: dict[str, None] = {}
+        self._warnings: dict[str, None] = {}
         self._programs_run: set[str] = set()  # as a whole run, or after an `Again`
 
     def replay(self, token: str) -> Verdict:
@@ -422,6 +431,7 @@ class _Sweep:
         """Run a trial; return whether the search continues."""
         self._runs += 1
         run = execution.run()
+        self._warnings |= dict.fromkeys(run.recorded.warnings)
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
@@ -489,6 +499,7 @@ class _Sweep:
             strategy=SWEEP,
             seed=seed,
             left_out=() if failure is not None else tuple(self._limits(other_trials)),
+            warnings=tuple(self._warnings),
         )
 
     def _limits(self, other_trials: str) -> Iterator[str]:
