@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.stepping.cancel_anywhere import cancel_anywhere
     from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
+    from effactor_interpreters.testing.races.exploring import explore_races
 
 
 __all__ = [
@@ -63,6 +64,7 @@ __all__ = [
     "crash_sweep",
     "dry_run",
     "explore",
+    "explore_races",
     "replay",
     "run_free",
     "simulate",
@@ -98,6 +100,7 @@ _HOMES = {
     "crash_sweep": "effactor_interpreters.testing.crash_sweep.sweep",
     "dry_run": "effactor_interpreters.dry_run.interpreter",
     "explore": "effactor_interpreters.simulation.exploration.explore",
+    "explore_races": "effactor_interpreters.testing.races.exploring",
     "replay": "effactor_interpreters.simulation.exploration.replay",
     "run_free": "effactor_interpreters.fibers.synchronous",
     "simulate": "effactor_interpreters.simulation.scenario.run",

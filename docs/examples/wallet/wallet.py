@@ -26,7 +26,7 @@ app = FastAPI()
 app.state.engine = create_async_engine(
     os.getenv("WALLET_DATABASE", "sqlite+aiosqlite:///wallet.db")
 )
-app.state.locks_rows = False  # the fix: SELECT ... FOR UPDATE
+app.state.locks_rows = bool(os.getenv("WALLET_LOCKS_ROWS"))  # the fix: SELECT ... FOR UPDATE
 
 
 async def new_session() -> AsyncIterator[AsyncSession]:

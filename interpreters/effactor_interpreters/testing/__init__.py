@@ -11,7 +11,8 @@ The modules of the plugin, from the top:
 * `options`, `server_options`: the settings of a search; its real servers
 * `regressions`, `session_summary`: the files of tokens that failed; the end of a session
 
-Also here: `worlds()`, `check_laws`, `crash_sweep`.
+Also here: `worlds()`, `check_laws`, `crash_sweep`; and `races`, with `explore_races` and
+`pytest --races`.
 Does not belong here: `explore` and `replay` (they are in `simulation.exploration`); the tests of
 effactor itself (in the folder `tests`).
 """

@@ -44,6 +44,19 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     """Declare the options."""
     add_options(parser)
     add_server_options(parser)
+    parser.getgroup("effactor").addoption(
+        "--races",
+        action="append",
+        metavar="URL",
+        help="send the requests of each test again, two at once, and report those that end as they "
+        "would not one after the other; this rewrites rows in the database at URL, and restores "
+        "them; may be given again",
+    )
+    parser.addini(
+        "effactor_accepted_races",
+        "known findings of --races, each as: METHOD /route table.column",
+        type="linelist",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -54,6 +67,15 @@ def pytest_configure(config: pytest.Config) -> None:
         "test, or a test with the fixture sim, under many schedules; the arguments are those of "
         "effactor.interpreters.explore",
     )
+    config.addinivalue_line(
+        "markers",
+        "effactor_races(route, other_route=None): with --races, race these requests of the test, "
+        "also if another test has them too; without it, skip the test",
+    )
+    if config.getoption("races") and not config.option.help:
+        from effactor_interpreters.testing.races.session import RaceSession
+
+        config.pluginmanager.register(RaceSession(config), "effactor-races")
     configured(config)  # to refuse wrong settings at once
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(FindingCollector(config), "effactor-findings")
@@ -112,6 +134,8 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Run explored tests in the simulator, instead of pytest-asyncio and similar plugins."""
+    if item.get_closest_marker("effactor_races") and not item.config.getoption("races"):
+        pytest.skip("it repeats a race, which needs --races=URL")
     if not isinstance(item, pytest.Function) or not _asks_for_simulator(item):
         return
     from effactor_interpreters.testing.explore_marker import ExploredItem

@@ -396,7 +396,7 @@ def explore(
     _check_budget(budget)
     expected = "a function of the number of runs and of steps"
     check_callable("explore", "progress", progress, expected, optional=True)
-    request = _Request(trials, schedules, strategy, budget)
+    request = SearchRequest(trials, schedules, strategy, budget)
     with guarded():  # one campaign, so that the databases stay claimed until the report is made
         cold_error = trials.warm_up()
         found = search(plan, trials, schedules, _deadline(budget), progress=progress)
@@ -405,11 +405,11 @@ def explore(
         if cold_error is not None and found.failing is None:
             warning = f"the first run, which only warms up, failed with {shown(cold_error)}"
             found.warnings[warning] = None
-        return _verdict(request, found)
+        return verdict_of(request, found)
 
 
 @dataclass(frozen=True, slots=True)
-class _Request:
+class SearchRequest:
     """The checked arguments of `explore`.
 
     Attributes:
@@ -429,7 +429,7 @@ def _deadline(budget: float | None) -> float | None:
     return None if budget is None else perf_counter() + budget
 
 
-def _finding(request: _Request, found: SearchOutcome) -> ReducedRun | None:
+def _finding(request: SearchRequest, found: SearchOutcome) -> ReducedRun | None:
     """Return the run to report; None if the search has found nothing."""
     trials = request.trials
     failing = found.failing
@@ -455,7 +455,7 @@ def _never_true(trials: Trials, found: SearchOutcome) -> ReducedRun | None:
     return ReducedRun(run)
 
 
-def _failure(request: _Request, found: SearchOutcome) -> Failure | None:
+def _failure(request: SearchRequest, found: SearchOutcome) -> Failure | None:
     finding = _finding(request, found)
     if finding is None:
         return None
@@ -489,7 +489,8 @@ def _failure(request: _Request, found: SearchOutcome) -> Failure | None:
     return failure if story is None else replace(failure, race=story.sentence())
 
 
-def _verdict(request: _Request, found: SearchOutcome) -> Verdict:
+def verdict_of(request: SearchRequest, found: SearchOutcome) -> Verdict:
+    """Shrink and explain what a search has found, within `guarded()`."""
     conditions = request.trials.conditions
     failure = _failure(request, found)
     # What is planned may make a difference between orders that `dpor` takes to be the same.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._fields import brief
 from effactor._quoting import one_line, text_of
-from effactor.errors import NonDeterminism, Violation
+from effactor.errors import NonDeterminism, NotComparable, Violation
 from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, sentence
 from effactor.traces._trace import Trace
@@ -156,7 +156,7 @@ def _story(failure: FailureFacts, width: int | None) -> list[str]:
         lines.append(f"  {'         ' if number else 'passes:  '}{one_line(line, _LINE)}")
     call = f"{SWEEP}(..., token=" if failure.strategy == SWEEP else f"replay({failure.scenario}, "
     servers = ", servers=..., reset=..." if failure.servers else ""
-    return [*lines, f'{_REPLAY}{call}"{failure.token}"{servers})']
+    return [*lines, _REPLAY + (failure.command or f'{call}"{failure.token}"{servers})')]
 
 
 def mermaid_of(failure: FailureFacts) -> str:
@@ -227,6 +227,8 @@ def _notes(error: BaseException) -> list[str]:
 
 def _never(failure: FailureFacts) -> str:
     """Say of what no schedule has done how many there were; empty for another failure."""
+    if isinstance(failure.error, NotComparable):
+        return "this is no race, and it does not show that there is none"
     if not isinstance(failure.error, Violation) or failure.error.kind != "sometimes":
         return ""
     runs = plural(failure.schedule, "schedule")

@@ -50,6 +50,7 @@ class OpenConnections:
         requests: How many the clients have sent.
         has_lasting_data: Whether the run has used a database that outlives it.
         before_step: What to call before each step.
+        before_request: What to call with the URL of a database, before it gets a request.
         after_transaction: What to call when a request to Postgres has left no transaction open.
         at_kill: What to call with a replica that is killed, to close its connections.
         before_end: What to call before the tasks that are left are ended.
@@ -81,6 +82,7 @@ class OpenConnections:
         self.after_transaction: list[Callable[[], None]] = []
         self.at_kill: list[Callable[[System], None]] = []
         self.before_step: list[Callable[[], None]] = []
+        self.before_request: list[Callable[[ServerUrl], None]] = []
         self.before_end: list[Callable[[], None]] = []
         self.after_end: list[Callable[[], None]] = []
         self.warnings: dict[str, None] = {}

@@ -30,7 +30,7 @@ import socket
 import sys
 from abc import ABC, abstractmethod
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
@@ -120,6 +120,8 @@ class ServerLink(ABC):
     Attributes:
         sender: Path of the task or actor that has used it last.
         request: The latest request; None before the first.
+        database: The name or number of the database that it has chosen.
+        sql: That of the latest request that was taken; empty if there is none.
         from_client: What the client has written, and no request has taken yet.
         from_server: What the server has written, and `parse` has not taken yet.
         for_client: The replies that go to the client at the end of the step.
@@ -135,6 +137,8 @@ class ServerLink(ABC):
     ) -> None:
         self.sender: str = server.connections.participants.sender()
         self.request: DatabaseRequest | None = None
+        self.database: str = "0"
+        self.sql: str = ""
         self.from_client: bytearray = bytearray()
         self.from_server: bytearray = bytearray()
         self.for_client: bytearray = bytearray()
@@ -222,13 +226,16 @@ class ServerLink(ABC):
             role = RequestRole.of(is_routine=not (self.is_in_transaction or self.is_busy))
             outgoing = OutgoingRequest("(close the connection)", self.close, role)
         if outgoing is not None:
-            request = DatabaseRequest.of(self.sender, outgoing.text, outgoing.role)
+            request = DatabaseRequest.of(self.sender, outgoing.text, outgoing.role, self.sql)
             self._event = request.expect(
                 self._server.connections, self.path, partial(self._happen, request, outgoing)
             )
 
     def _happen(self, request: DatabaseRequest, outgoing: OutgoingRequest) -> None:
         record = self._server.connections.record
+        for look in self._server.connections.before_request:
+            if request.role is not RequestRole.ROUTINE:
+                look(replace(self._server.url, database=self.database))
         commit = None
         if outgoing.may_commit:
             commit = Commit(self._server.url.kind, outgoing.text, self._user)

@@ -96,6 +96,29 @@ CLOCK_IS_BEHIND: Final = (
 )
 
 
+def connect_to_postgres(
+    asyncpg: Any, url: ServerUrl, settings: dict[str, str] | None = None
+) -> Awaitable[Any]:
+    """Open a connection of asyncpg, which has no types."""
+    if isinstance(url.address, str):
+        host, _, port = url.address.rpartition("/.s.PGSQL.")
+    else:
+        host = url.address[0]
+        port = str(url.address[1])
+    connecting: Awaitable[Any] = asyncpg.connect(
+        host=host,
+        port=int(port),
+        user=url.user or None,
+        password=url.password or None,
+        database=url.database or None,
+        ssl=False,
+        timeout=REPLY_TIMEOUT,
+        command_timeout=REPLY_TIMEOUT,
+        server_settings=settings,
+    )
+    return connecting
+
+
 class PostgresWatcher:
     """A connection of our own, for a whole campaign. Use it only outside of the simulation.
 
@@ -115,23 +138,7 @@ class PostgresWatcher:
 
     def open(self) -> None:
         """Connect, and claim the database for this search."""
-        url = self._url
-        if isinstance(url.address, str):
-            host, _, port = url.address.rpartition("/.s.PGSQL.")
-        else:
-            host = url.address[0]
-            port = str(url.address[1])
-        connecting = self._asyncpg.connect(
-            host=host,
-            port=int(port),
-            user=url.user or None,
-            password=url.password or None,
-            database=url.database or None,
-            ssl=False,
-            timeout=REPLY_TIMEOUT,
-            command_timeout=REPLY_TIMEOUT,
-        )
-        self._connection = self._run(connecting)
+        self._connection = self._run(connect_to_postgres(self._asyncpg, self._url))
         if self._value("SELECT pg_backend_pid()") != self._connection.get_server_pid():
             raise ConnectionError(
                 "it is a pooler such as PgBouncer, which hides who waits for a lock; connect to "
@@ -307,6 +314,7 @@ class PostgresLink(ServerLink):
             return OutgoingRequest("(cancel the statement)", partial(self._cancel, pid))
         self._has_started = True
         self._postgres.has_logins = True
+        self.database: str = wire.database_of(message)
         return OutgoingRequest("(log in)", partial(self._log_in, message), RequestRole.ROUTINE)
 
     def _request_of(self, messages: Sequence[wire.WireMessage]) -> OutgoingRequest:
@@ -316,6 +324,7 @@ class PostgresLink(ServerLink):
         send = partial(self._send, data, kinds)
         self._executed.clear()
         executed = [each for each in map(self._read, messages) if each is not None]
+        self.sql: str = ";".join(dict.fromkeys(self._executed))
         role = RequestRole.of(is_routine=is_routine(self._sql))
         if executed:
             text = _joined(executed)

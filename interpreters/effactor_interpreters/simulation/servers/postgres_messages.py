@@ -86,6 +86,13 @@ def query(sql: bytes) -> bytes:
     return QUERY + (len(sql) + _HEAD).to_bytes(4) + sql + b"\0"
 
 
+def database_of(startup: bytes) -> str:
+    """Read the database of a login. After its length and its code, it has names and values."""
+    words = startup[8:].decode(errors="replace").split("\0")
+    settings = dict(zip(words[::2], words[1::2], strict=False))
+    return settings.get("database") or settings.get("user", "")
+
+
 def cancel_request(key: bytes) -> bytes:
     """Make the message that cancels the statement of the connection with this `BACKEND_KEY`."""
     return struct.pack("!ii", 8 + len(key), CANCEL_CODE) + key

@@ -74,14 +74,18 @@ class RedisWatcher:
         self._url = url
         self._real: socket.socket | None = None
 
-    def open(self) -> None:
-        """Connect, and claim the database for this search."""
+    def connect(self) -> None:
+        """Connect, without a claim."""
         url = self._url
         self._real = connect_to(url)
         if url.password:
             self.call(b"AUTH", *(word.encode() for word in (url.user, url.password) if word))
-        database = url.database.encode()
-        self.call(b"SELECT", database)
+        self.call(b"SELECT", url.database.encode())
+
+    def open(self) -> None:
+        """Connect, and claim the database for this search."""
+        self.connect()
+        database = self._url.database.encode()
         self.call(b"CLIENT", b"SETNAME", _SEARCH_NAME)
         claims = re.findall(rb"name=%b .* db=(\d+)" % _SEARCH_NAME, self.call(b"CLIENT", b"LIST"))
         if claims.count(database) > 1:
@@ -168,6 +172,8 @@ class RedisLink(ServerLink):
         del self.from_client[:size]
         for command in commands:
             self._redis.check(command)
+            if command.name == "SELECT" and command.words[1:]:
+                self.database: str = command.words[1].decode(errors="replace")
         shown = [command.short() for command in commands]
         if len(shown) > _SHOWN:
             shown[_SHOWN - 1 : -1] = ["..."]

@@ -58,20 +58,22 @@ class DatabaseRequest:
             count their savepoints over all runs, and servers their ids.
         text: Its short form, which has no password.
         sender: Path of the task or actor that sent it.
+        sql: All its SQL, with the values in it. No report shows it.
     """
 
     shape: str
     text: str = field(compare=False)
     sender: str = field(compare=False)
     role: RequestRole = field(compare=False)
+    sql: str = field(default="", compare=False, repr=False)
 
     @classmethod
-    def of(cls, sender: str, text: str, role: RequestRole) -> DatabaseRequest:
+    def of(cls, sender: str, text: str, role: RequestRole, sql: str = "") -> DatabaseRequest:
         """Make one from its text."""
         shape = _VALUES.sub("", text)
         if role is RequestRole.IMPLICIT_COMMIT:
             shape = f"COMMIT {shape}"
-        return cls(shape, text, sender, role)
+        return cls(shape, text, sender, role, sql)
 
     @property
     def label(self) -> str:

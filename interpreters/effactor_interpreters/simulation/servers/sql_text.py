@@ -122,6 +122,11 @@ def _with_numbers(text: str, parameters: Sequence[object]) -> str:
     return _PARAMETER.sub(value_of, text) if parameters else text
 
 
+def names_secret(text: str) -> bool:
+    """Tell whether a statement or a name is about a password or the like."""
+    return _SECRET.search(text) is not None
+
+
 def short_error(sql: str, message: str) -> str:
     """Write the error of a statement without the values that it may quote."""
     first_line = message.partition("\n")[0]

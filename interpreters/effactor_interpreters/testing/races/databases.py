@@ -1,0 +1,644 @@
+"""Read all rows and keys of a small database, and put them back: Postgres, SQLite and Redis.
+
+Each class has a connection of its own, which it opens when it is first needed. Its methods work in
+a simulation and under a running event loop, and block until the server has answered.
+
+Invariants:
+
+* `restore` is atomic for the rows, and fires no trigger. It rewrites only the tables that differ,
+  in the order in which their rows were read.
+* Nothing waits for long for a lock: the test that holds it is waiting for us.
+
+Rejected: TRUNCATE, and a copy from a template database. Both wait for each open transaction, and
+fixtures keep some open.
+"""
+
+# ruff: noqa: S608 - the names in these statements come from the catalog, and are quoted
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import re
+import sqlite3
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from decimal import Decimal
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
+
+from typing_extensions import override
+
+from effactor._arguments import imported
+from effactor_interpreters.simulation.choices.servers import ServerUrl
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.guard import outside_simulation
+from effactor_interpreters.simulation.servers.postgres import connect_to_postgres
+from effactor_interpreters.simulation.servers.redis import RedisWatcher
+from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.testing.races.generated import SMALL
+from effactor_interpreters.testing.races.outcomes import Column, Row, Table, pattern_of
+
+T = TypeVar("T")
+
+Location: TypeAlias = ServerUrl | Path
+"""A database of a server, or a file of SQLite."""
+
+Fetch: TypeAlias = Callable[[str], Sequence[Sequence[Any]]]
+"""Runs a query without parameters, and returns its rows."""
+
+MAX_ROWS: Final = 20_000
+"""A database with more rows or keys is not taken for that of a test."""
+
+_LOCK_TIMEOUT: Final = 3
+"""Seconds."""
+
+
+class DatabaseTrouble(ConnectionError):
+    """A database cannot be read or restored."""
+
+
+class _Counter(NamedTuple):
+    """The state of a sequence of Postgres."""
+
+    value: int
+    is_called: bool
+
+
+class _RedisKey(NamedTuple):
+    """*milliseconds* is its time to live, or 0."""
+
+    name: bytes
+    milliseconds: int
+    dump: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """All that a database holds at one moment.
+
+    Attributes:
+        tables: What is compared.
+        sequences: Those of Postgres, by their quoted names.
+        stored: The rows of SQLite as they are restored: with their rowid, and with its own tables.
+        keys: Those of Redis as they are restored.
+    """
+
+    tables: Mapping[str, Table]
+    sequences: Mapping[str, _Counter] = field(default_factory=dict[str, _Counter])
+    stored: Mapping[str, Table] = field(default_factory=dict[str, Table])
+    keys: Sequence[_RedisKey] = field(default=(), repr=False)
+
+
+class Database(ABC):
+    """One database. All methods raise `DatabaseTrouble` if it cannot be used."""
+
+    def __init__(self, location: Location) -> None:
+        self.name: str = name_of(location)
+
+    @abstractmethod
+    def read(self, through: Fetch | None = None) -> Snapshot:
+        """Read everything; *through* the connection of a test, to see what it has not committed."""
+
+    @abstractmethod
+    def restore(self, snapshot: Snapshot) -> None:
+        """Make it hold what it held then."""
+
+    @abstractmethod
+    def check_rights(self) -> None:
+        """Make sure that `restore` is permitted, without any change."""
+
+    def move_sequences(self, snapshot: Snapshot, variant: int) -> None:  # noqa: B027 - optional
+        """Let new ids differ from those of other variants and of other tables; 0 puts them back."""
+
+    def close(self) -> None:  # noqa: B027 - optional
+        """Close its connection, and forget the schema. It may be used again."""
+
+    def _check_size(self, rows: int) -> None:
+        if rows > MAX_ROWS:
+            raise DatabaseTrouble(
+                f"{self.name} has more than {MAX_ROWS:,} rows or keys, which is too large for the "
+                "database of a test; use one that holds only the data of your tests"
+            )
+
+    def _check_schema(self, present: Mapping[str, Table], wanted: Mapping[str, Table]) -> None:
+        for name, table in wanted.items():
+            if name not in present or present[name].columns != table.columns:
+                raise DatabaseTrouble(
+                    f"the table {name} of {self.name} was dropped or changed meanwhile; create and "
+                    "drop tables in a fixture, outside of the test function"
+                )
+
+
+def name_of(location: Location) -> str:
+    """Name a database in errors."""
+    if isinstance(location, Path):
+        return f"the SQLite file {location}"
+    return f"the database {location.database} of {location.name}"
+
+
+def database_at(location: Location) -> Database:
+    """Make the class for a location. That does not connect."""
+    if isinstance(location, Path):
+        return SqliteDatabase(location)
+    return PostgresDatabase(location) if location.kind == "Postgres" else RedisDatabase(location)
+
+
+# ---------------------------------------------------------------- Postgres
+
+_RELATIONS: Final = r"""
+WITH own AS (
+    SELECT c.oid, relkind, quote_ident(nspname) || '.' || quote_ident(relname) AS quoted,
+        CASE nspname WHEN 'public' THEN relname::text ELSE nspname || '.' || relname END AS name
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind IN ('r', 'S') AND nspname !~ '^pg_' AND nspname <> 'information_schema'
+        AND NOT EXISTS (
+            SELECT FROM pg_depend
+            WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e'
+        )
+)
+"""
+"""The tables and sequences, without those of Postgres and of its extensions."""
+
+_CATALOG: Final = f"""{_RELATIONS}
+SELECT name, quoted, relkind = 'S', (SELECT seqmax FROM pg_sequence WHERE seqrelid = own.oid), (
+    SELECT json_agg(json_build_array(
+        attname, quote_ident(attname), format_type(atttypid, atttypmod),
+        CASE WHEN typname IN ('int2', 'int4', 'int8') THEN 'integer'
+            WHEN typname IN ('numeric', 'float4', 'float8') THEN 'number' ELSE typname END,
+        attgenerated <> '',
+        EXISTS (
+            SELECT FROM pg_constraint
+            WHERE conrelid = attrelid AND contype = 'p' AND conkey = ARRAY[attnum]
+        ),
+        attidentity <> '' OR EXISTS (
+            SELECT FROM pg_attrdef
+            WHERE adrelid = attrelid AND adnum = attnum AND pg_get_expr(adbin, adrelid) ~ '^nextval'
+        ),
+        coalesce((
+            SELECT min(target.name) FROM pg_constraint f
+            JOIN own target ON target.oid = f.confrelid
+            JOIN pg_constraint p
+                ON p.conrelid = f.confrelid AND p.contype = 'p' AND p.conkey = f.confkey
+            WHERE f.conrelid = attrelid AND f.contype = 'f' AND f.conkey = ARRAY[attnum]
+        ), '')
+    ) ORDER BY attnum)::text
+    FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+    WHERE attrelid = own.oid AND attnum > 0 AND NOT attisdropped
+)
+FROM own ORDER BY name
+"""
+_FORBIDDEN: Final = f"""{_RELATIONS}
+SELECT name FROM own WHERE NOT CASE relkind
+    WHEN 'S' THEN has_sequence_privilege(oid, 'SELECT') AND has_sequence_privilege(oid, 'UPDATE')
+    ELSE has_table_privilege(oid, 'SELECT') AND has_table_privilege(oid, 'INSERT')
+        AND has_table_privilege(oid, 'DELETE')
+END ORDER BY name
+"""
+_UNCOMMITTED: Final = """
+SELECT FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL
+"""
+_SET_SEQUENCES: Final = """
+SELECT setval(name::regclass, value, is_called)
+FROM unnest($1::text[], $2::bigint[], $3::boolean[]) AS each (name, value, is_called)
+"""
+_OTHER_ROLE: Final = "name a superuser in the URL, while your service keeps its own role"
+_WITHOUT_TRIGGERS: Final = "SET session_replication_role = replica"
+"""Foreign keys are triggers too."""
+
+_DECODERS: Final[dict[str, Callable[[str], object]]] = {
+    "integer": int,
+    "number": Decimal,
+    "bool": "true".__eq__,
+}
+
+
+class _Attribute(NamedTuple):
+    """A column, as `_CATALOG` describes it."""
+
+    name: str
+    quoted: str
+    type: str
+    kind: str
+    is_computed: bool
+    is_key: bool
+    is_numbered: bool
+    target: str
+
+
+class _Relation(NamedTuple):
+    """A table or a sequence; *largest* is the limit of a sequence."""
+
+    name: str
+    quoted: str
+    is_sequence: bool
+    largest: int
+    attributes: Sequence[_Attribute]
+
+    def query(self) -> str:
+        """Select its contents as one text of JSON. Each value is the text that Postgres reads."""
+        if self.is_sequence:
+            return f"SELECT json_build_array(last_value, is_called)::text FROM {self.quoted}"
+        values = ", ".join(f"{each.quoted}::text" for each in self.attributes)
+        rows = f"SELECT ARRAY[{values}] AS row FROM ONLY {self.quoted} LIMIT {MAX_ROWS + 1}"
+        return f"SELECT json_agg(limited.row)::text FROM ({rows}) AS limited"
+
+    def insert(self) -> str:
+        """Insert the rows of such a text."""
+        stored = {n: each for n, each in enumerate(self.attributes) if not each.is_computed}
+        names = ", ".join(each.quoted for each in stored.values())
+        values = ", ".join(f"(each ->> {n})::{each.type}" for n, each in stored.items())
+        return (
+            f"INSERT INTO {self.quoted} ({names}) OVERRIDING SYSTEM VALUE "
+            f"SELECT {values} FROM json_array_elements($1::json) AS each"
+        )
+
+    def table(self, rows: Sequence[Sequence[str | None]]) -> Table:
+        columns = [
+            Column(each.name, each.target, _DECODERS.get(each.kind, str))
+            for each in self.attributes
+        ]
+        table = Table(self.name, columns, tuple(map(tuple, rows)))
+        key = next((each for each in self.attributes if each.is_key), None)
+        return table if key is None else replace(table, key=key.name, is_numbered=key.is_numbered)
+
+
+class PostgresDatabase(Database):
+    """A database of Postgres."""
+
+    def __init__(self, url: ServerUrl) -> None:
+        super().__init__(url)
+        self._url = url
+        self._asyncpg = imported("a Postgres URL", "asyncpg", "asyncpg", "postgres")
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._connection: Any = None  # asyncpg has no types
+        self._relations: dict[str, _Relation] | None = None
+
+    def fetch(self, query: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        """Run a statement, and return its rows."""
+        return self._run(lambda connection: connection.fetch(query, *parameters))
+
+    def _run(self, call: Callable[[Any], Awaitable[T]]) -> T:
+        async def connected() -> T:
+            if self._connection is None:
+                settings = {"lock_timeout": f"{_LOCK_TIMEOUT}s", "row_security": "off"}
+                self._connection = await connect_to_postgres(self._asyncpg, self._url, settings)
+            return await call(self._connection)
+
+        with outside_simulation():
+            self._loop = self._loop or asyncio.SelectorEventLoop()
+            try:
+                return self._loop.run_until_complete(connected())
+            except self._asyncpg.LockNotAvailableError:
+                raise DatabaseTrouble(
+                    f"a transaction of the test or of a fixture holds a lock in {self.name}; "
+                    "commit it, or roll it back"
+                ) from None
+            except (OSError, self._asyncpg.PostgresError, self._asyncpg.InterfaceError) as error:
+                problem = str(error).partition("\n")[0] or type(error).__name__
+                raise DatabaseTrouble(f"{self.name} cannot be used: {problem}") from error
+
+    def _catalog(self, fetch: Fetch) -> dict[str, _Relation]:
+        if self._relations is None:
+            relations: dict[str, _Relation] = {}
+            for name, quoted, is_sequence, largest, columns in fetch(_CATALOG):
+                attributes = [_Attribute(*each) for each in json.loads(columns or "[]")]
+                if attributes:
+                    relations[name] = _Relation(name, quoted, is_sequence, largest or 0, attributes)
+            self._relations = relations
+        return self._relations
+
+    @override
+    def read(self, through: Fetch | None = None) -> Snapshot:
+        fetch = through or self.fetch
+        relations = list(self._catalog(fetch).values())
+        parts = [f"SELECT {n}, ({each.query()})" for n, each in enumerate(relations)]
+        tables: dict[str, Table] = {}
+        sequences: dict[str, _Counter] = {}
+        for index, text in fetch(" UNION ALL ".join(parts)) if parts else ():
+            relation = relations[index]
+            if relation.is_sequence:
+                sequences[relation.quoted] = _Counter(*json.loads(text))
+            else:
+                tables[relation.name] = relation.table(json.loads(text or "[]"))
+        self._check_size(sum(len(table.rows) for table in tables.values()))
+        return Snapshot(tables, sequences)
+
+    @override
+    def restore(self, snapshot: Snapshot) -> None:
+        present = self.read()
+        self._check_schema(present.tables, snapshot.tables)
+        relations = self._catalog(self.fetch)
+        differing = [t for t in snapshot.tables.values() if t.rows != present.tables[t.name].rows]
+
+        async def rewrite(connection: Any) -> None:
+            async with connection.transaction():
+                deletions = [f"DELETE FROM ONLY {relations[t.name].quoted}" for t in differing]
+                await connection.execute("; ".join([_WITHOUT_TRIGGERS, *deletions]))
+                for table in differing:
+                    if table.rows:
+                        insert = relations[table.name].insert()
+                        await connection.execute(insert, json.dumps(table.rows))
+
+        if differing:
+            self._run(rewrite)
+        if present.sequences != snapshot.sequences:
+            self._set_sequences(snapshot.sequences)
+
+    @override
+    def move_sequences(self, snapshot: Snapshot, variant: int) -> None:
+        limits = {each.quoted: each.largest for each in self._catalog(self.fetch).values()}
+        moved = dict(snapshot.sequences)
+        for number, (name, counter) in enumerate(snapshot.sequences.items(), 1):
+            value = counter.value + number * SMALL + variant * SMALL // 10
+            if variant and value + SMALL < limits[name]:
+                moved[name] = _Counter(value, is_called=True)
+        self._set_sequences(moved)
+
+    def _set_sequences(self, counters: Mapping[str, _Counter]) -> None:
+        if counters:
+            self.fetch(_SET_SEQUENCES, list(counters), *zip(*counters.values(), strict=True))
+
+    def has_uncommitted_rows(self) -> bool:
+        """Tell whether an open transaction has written something."""
+        return bool(self.fetch(_UNCOMMITTED))
+
+    def check_role(self) -> None:
+        """Make sure of the one right that does not depend on the tables."""
+        try:
+            self.fetch(_WITHOUT_TRIGGERS)
+        except DatabaseTrouble as error:
+            if not isinstance(error.__cause__, self._asyncpg.InsufficientPrivilegeError):
+                raise
+            raise DatabaseTrouble(
+                f"the role may not restore the rows of {self.name}, because it may not turn "
+                f"triggers off; {_OTHER_ROLE}, or GRANT SET ON PARAMETER "
+                "session_replication_role to it"
+            ) from None
+
+    @override
+    def check_rights(self) -> None:
+        for (name,) in self.fetch(_FORBIDDEN):
+            raise DatabaseTrouble(f"the role may not restore {name} in {self.name}; {_OTHER_ROLE}")
+
+    @override
+    def close(self) -> None:
+        self._relations = None
+        if self._loop is None:
+            return
+        with outside_simulation(), closing(self._loop) as loop:
+            self._loop = None
+            for task in asyncio.all_tasks(loop):  # Ctrl-C has left it
+                task.cancel()
+                with suppress(asyncio.CancelledError, Exception):
+                    loop.run_until_complete(task)
+            if self._connection is not None:
+                with suppress(Exception):  # the server is gone
+                    loop.run_until_complete(self._connection.close())
+                self._connection = None
+
+
+# ---------------------------------------------------------------- SQLite
+
+_EXECUTE: Final = sqlite3.Cursor.execute
+"""The real one, which no simulation and no `watching_sqlite` sees."""
+
+_SQLITE_TABLES: Final = """
+SELECT name, sql LIKE '%WITHOUT ROWID%' FROM sqlite_master
+WHERE type = 'table' AND rootpage > 0 ORDER BY name = 'sqlite_sequence', name
+"""
+"""A virtual table has no page: its data is in other tables. Inserts change `sqlite_sequence`."""
+
+
+def fetch_from_sqlite(connection: sqlite3.Connection, query: str, *values: object) -> list[Any]:
+    """Run a statement with the real cursor, and return its rows."""
+    with closing(sqlite3.Cursor(connection)) as cursor:
+        return _EXECUTE(cursor, query, values).fetchall()
+
+
+def _quoted(name: str) -> str:
+    return '"{}"'.format(name.replace('"', '""'))
+
+
+class SqliteDatabase(Database):
+    """A file of SQLite."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(path)
+        self._path = path
+
+    @contextmanager
+    def _connected(self) -> Generator[sqlite3.Connection]:
+        uri = f"{self._path.as_uri()}?mode=rw"
+        try:
+            connection = sqlite3.connect(uri, _LOCK_TIMEOUT, isolation_level=None, uri=True)
+            with closing(connection):
+                yield connection
+        except sqlite3.Error as error:
+            raise DatabaseTrouble(f"{self.name} cannot be used: {error}") from None
+
+    @override
+    def read(self, through: Fetch | None = None) -> Snapshot:
+        if through is None:
+            with self._connected() as connection:
+                return self.read(partial(fetch_from_sqlite, connection))
+        tables: dict[str, Table] = {}
+        stored: dict[str, Table] = {}
+        for name, lacks_rowid in through(_SQLITE_TABLES):
+            table = self._without_rows(through, name)
+            columns = list(table.columns)
+            if not lacks_rowid and not table.is_numbered:
+                columns.append(Column("_rowid_"))
+            # With a plus, a value is an expression, to which a connection applies no converter.
+            names = ", ".join(f"+{_quoted(column.name)}" for column in columns)
+            rows = through(f"SELECT {names} FROM {_quoted(name)} NOT INDEXED LIMIT {MAX_ROWS + 1}")
+            stored[name] = Table(name, columns, tuple(map(tuple, rows)))
+            if not name.startswith("sqlite_"):
+                compared = tuple(tuple(row[: len(table.columns)]) for row in rows)
+                tables[name] = replace(table, rows=compared)
+        self._check_size(sum(len(table.rows) for table in tables.values()))
+        return Snapshot(tables, stored=stored)
+
+    def _without_rows(self, fetch: Fetch, name: str) -> Table:
+        references = fetch(f"PRAGMA foreign_key_list({_quoted(name)})")
+        targets = {column: target for _, _, target, column, *_ in references}
+        described = fetch(f"PRAGMA table_info({_quoted(name)})")  # without computed columns
+        columns = [Column(column, targets.get(column, "")) for _, column, *_ in described]
+        keys = {column: kind for _, column, kind, _, _, is_key in described if is_key}
+        if len(keys) != 1:
+            return Table(name, columns, ())
+        key, kind = keys.popitem()
+        return Table(name, columns, (), key, is_numbered=kind.upper() == "INTEGER")
+
+    @override
+    def restore(self, snapshot: Snapshot) -> None:
+        with self._connected() as connection:
+            run = partial(fetch_from_sqlite, connection)
+            run("PRAGMA foreign_keys = OFF")
+            run("BEGIN IMMEDIATE")
+            present = self.read(run).stored
+            self._check_schema(present, snapshot.stored)
+            if all(table == present[name] for name, table in snapshot.stored.items()):
+                return
+            triggers = run("SELECT name, sql FROM sqlite_master WHERE type = 'trigger'")
+            for name, _ in triggers:
+                run(f"DROP TRIGGER {_quoted(name)}")
+            for name, table in snapshot.stored.items():
+                if table != present[name] or name == "sqlite_sequence":
+                    run(f"DELETE FROM {_quoted(name)}")
+                    names = ", ".join(_quoted(column.name) for column in table.columns)
+                    marks = ", ".join("?" * len(table.columns))
+                    for row in table.rows:
+                        run(f"INSERT INTO {_quoted(name)} ({names}) VALUES ({marks})", *row)
+            for _, definition in triggers:
+                run(definition)
+            run("COMMIT")
+
+    @override
+    def check_rights(self) -> None:
+        if not os.access(self._path, os.W_OK):
+            raise DatabaseTrouble(f"{self.name} cannot be restored, because it is read-only")
+
+
+@contextmanager
+def watching_sqlite(before_statement: Callable[[Path | None], None]) -> Generator[None]:
+    """Call a function before each statement of `sqlite3`, with its file or None for memory."""
+
+    def watched(name: str, run: Callable[..., object]) -> Callable[..., object]:
+        def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
+            connection = target.connection if isinstance(target, sqlite3.Cursor) else target
+            for file in _files_of(connection):
+                before_statement(file)
+            return run(target, *args)
+
+        method.__name__ = name
+        return method
+
+    patches = Patches()
+    try:
+        for cls in (sqlite3.Connection, sqlite3.Cursor):
+            for name in ("execute", "executemany", "executescript"):
+                patches.put_in_c_class(cls, name, watched(name, vars(cls)[name]))
+        yield
+    finally:
+        patches.undo()
+
+
+def _files_of(connection: sqlite3.Connection) -> list[Path | None]:
+    if type(connection) is FileConnection:
+        return []  # a store of effactor, which a simulation keeps in memory
+    try:
+        found = fetch_from_sqlite(connection, "PRAGMA database_list")
+        files: list[Path | None] = [Path(os.fsdecode(file)) for _, _, file in found if file]
+        # Libraries use empty databases in memory to learn what SQLite can do.
+        if not files and fetch_from_sqlite(connection, "SELECT 1 FROM sqlite_master LIMIT 1"):
+            return [None]
+    except sqlite3.Error:
+        return []  # the statement itself is going to raise that
+    return files
+
+
+# ---------------------------------------------------------------- Redis
+
+_READ_KEYS: Final = b"""
+if redis.call('DBSIZE') > tonumber(ARGV[1]) then return 'null' end
+local found = {}
+for _, key in ipairs(redis.call('KEYS', '*')) do
+    local kind = redis.call('TYPE', key).ok
+    local dump = redis.call('DUMP', key)
+    local command = ({
+        string = {'GET', key}, list = {'LRANGE', key, 0, -1}, set = {'SMEMBERS', key},
+        hash = {'HGETALL', key}, zset = {'ZRANGE', key, 0, -1, 'WITHSCORES'},
+        stream = {'XRANGE', key, '-', '+'},
+    })[kind]
+    local value = command and redis.call(unpack(command)) or redis.sha1hex(dump)
+    found[#found + 1] = {key, kind, value, redis.call('PTTL', key), dump}
+end
+return cjson.encode(found)
+"""
+_RESTORE_KEYS: Final = b"""
+for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', key) end
+for n = 1, #ARGV, 3 do redis.call('RESTORE', ARGV[n], ARGV[n + 1], ARGV[n + 2]) end
+"""
+_WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9]\d{0,18}")
+_BYTES: Final = "latin-1"
+"""Has one character for each byte."""
+
+
+def _with_numbers(value: Any) -> object:
+    if isinstance(value, str):
+        return int(value) if _WHOLE_NUMBER.fullmatch(value) else value
+    parts: list[object] = value
+    return [_with_numbers(part) for part in parts]
+
+
+def _redis_value(kind: str, value: Any) -> object:
+    """Make a value that is the same in whatever order Redis has listed its parts."""
+    if kind == "string":
+        return _with_numbers(value)
+    if kind == "set":
+        return json.dumps(dict.fromkeys(value, True), sort_keys=True)
+    if kind in {"hash", "zset"}:
+        values = map(_with_numbers, value[1::2])
+        return json.dumps(dict(zip(value[::2], values, strict=True)), sort_keys=True)
+    return json.dumps(_with_numbers(value))
+
+
+class RedisDatabase(Database):
+    """A database of Redis. Keys that differ only in their numbers are the rows of one table."""
+
+    def __init__(self, url: ServerUrl) -> None:
+        super().__init__(url)
+        self._url = url
+        self._connection: RedisWatcher | None = None
+
+    def _call(self, *words: bytes) -> bytes:
+        with outside_simulation():
+            try:
+                if self._connection is None:
+                    self._connection = RedisWatcher(self._url)
+                    self._connection.connect()
+                return self._connection.call(*words)
+            except OSError as error:
+                self.close()
+                raise DatabaseTrouble(f"{self.name} cannot be used: {error}") from None
+
+    @override
+    def read(self, through: Fetch | None = None) -> Snapshot:
+        reply = self._call(b"EVAL", _READ_KEYS, b"0", b"%d" % MAX_ROWS)
+        found = json.loads(reply.partition(b"\r\n")[2].decode(_BYTES))
+        self._check_size(MAX_ROWS + 1 if found is None else 0)
+        rows: dict[str, list[Row]] = {}
+        keys: list[_RedisKey] = []
+        for key, kind, value, milliseconds, dump in sorted(found, key=lambda each: each[0]):
+            row = key, _redis_value(kind, value), milliseconds >= 0
+            rows.setdefault(f"redis:{pattern_of(key)}", []).append(row)
+            lives = max(int(milliseconds), 1) if milliseconds >= 0 else 0
+            keys.append(_RedisKey(key.encode(_BYTES), lives, dump.encode(_BYTES)))
+        columns = Column("key"), Column("value"), Column("expires")
+        tables = {name: Table(name, columns, tuple(each)) for name, each in rows.items()}
+        return Snapshot(tables, keys=keys)
+
+    @override
+    def restore(self, snapshot: Snapshot) -> None:
+        words = [w for key in snapshot.keys for w in (key.name, b"%d" % key.milliseconds, key.dump)]
+        self._call(b"EVAL", _RESTORE_KEYS, b"0", *words)
+
+    @override
+    def check_rights(self) -> None:
+        try:
+            self._call(b"RESTORE", b"effactor", b"0", b"no valid dump", b"REPLACE")
+        except DatabaseTrouble as error:
+            if "payload" not in str(error):
+                raise
+
+    @override
+    def close(self) -> None:
+        if self._connection is not None:
+            with outside_simulation():
+                self._connection.close()
+            self._connection = None

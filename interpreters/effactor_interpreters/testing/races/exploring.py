@@ -1,0 +1,173 @@
+"""`explore_races`: check that operations at once end as they would one after the other."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from time import perf_counter
+from typing import Any, Final
+
+from effactor._arguments import Duration, in_seconds, to_seconds
+from effactor._quoting import quoted
+from effactor.programs._program import Program
+from effactor_interpreters.simulation.choices.conditions import Conditions
+from effactor_interpreters.simulation.choices.servers import real_servers
+from effactor_interpreters.simulation.exploration.explore import (
+    AUDITED_SHARE,
+    Failure,
+    SearchRequest,
+    Verdict,
+    failure_of,
+    verdict_of,
+)
+from effactor_interpreters.simulation.exploration.replay import replay_checked
+from effactor_interpreters.simulation.sandbox.guard import guarded
+from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
+from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
+from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFailed
+from effactor_interpreters.testing.races.serial_outcomes import NAMES
+
+_WHERE: Final = "explore_races"
+_STRATEGY: Final = "portfolio"
+_NO_STATE: Final = "any state, because the operations changed no row or key (see observe=)"
+
+
+def explore_races(
+    *operations: Program[Any, Any] | Callable[[], object],
+    setup: Program[Any, Any] | Callable[..., object] | None = None,
+    observe: Program[Any, Any] | Callable[..., object] | None = None,
+    servers: Sequence[str] = (),
+    reset: Callable[[], object] | None = None,
+    schedules: int = 200,
+    seed: int = 0,
+    max_delay: Duration = 0.0,
+    budget: Duration | None = None,
+    token: str | None = None,
+) -> Verdict:
+    """Check that some operations, run at once, always end as they do in some serial order.
+
+    It runs each serial order, and then explores the operations at once. It compares their results
+    or exceptions, and the state: all rows and keys of the databases that they use, and what
+    *observe* returns. So it needs no assertion. An outcome that no serial order has is one of these:
+
+    * `data`: the state differs. The verdict fails with `RaceFound`.
+    * `error`: an operation raises or answers 5xx. The verdict fails with `RaceFound`.
+    * `response`: only the results differ. That passes, and `Verdict.allowed` lists it.
+    * `refusal`: an operation is refused with 409, 412, 423, 429 or 503, and has had no effect.
+      That passes too.
+
+    A result or an exception has such a status if that is its `status_code`, or the number itself.
+    Of a result with `status_code`, nothing else is compared.
+
+    Each serial order runs twice, at another time, with another seed, and with the sequences of
+    Postgres moved ahead. What differs is generated, as ids, times and salts are. Such a value is
+    compared only as changed or unchanged, and an id by the row that it refers to. If more than that
+    differs, or if an operation fails in each serial order, the verdict fails with `NotComparable`.
+
+    Args:
+        operations: Two to four programs, or functions without arguments. A function with `def` runs
+            in a thread, and may return a coroutine or a program.
+        setup: Runs at the start of each run, such as to spawn actors. It is a program, or a
+            function that may take the `Simulation` as its argument.
+        observe: The same, but returns the state that is in no database. It runs before and after
+            the operations, and must change nothing.
+        servers: URLs of real Postgres and Redis servers, see `explore`. Files of SQLite need no
+            entry; SQLite in memory is refused.
+        reset: Puts the databases into their first state, before each run; see `explore`.
+        schedules: Largest number of schedules to try. Orders of statements come first.
+        seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
+        max_delay: By how many seconds in all calls may be late, see `explore`. No serial run has
+            a delay, so a timeout that it causes is a finding.
+        budget: Time limit for the search, in seconds; None for no limit.
+        token: `Failure.token`, to run only that schedule.
+
+    Returns:
+        The result, as of `explore`.
+
+    Raises:
+        TypeError: If an operation, *setup* or *observe* is neither a program nor a function.
+        ValueError: If there are fewer than two or more than four operations, or another argument is
+            out of range.
+        BadToken: If *token* cannot be read.
+        ConnectionError: If one of *servers* cannot be used.
+    """
+    _check_arguments(operations, setup, observe)
+    check_seed(_WHERE, seed)
+    check_count(_WHERE, "schedules", schedules)
+    if budget is not None:
+        budget = in_seconds(_WHERE, "budget", budget)
+    real = real_servers(_WHERE, servers, reset)
+    conditions = Conditions(max_delay=to_seconds(max_delay), servers=real).checked(_WHERE)
+    scenario = RaceScenario(operations, Databases(), setup, observe)
+    race_search = RaceSearch(scenario, conditions, seed, AUDITED_SHARE)
+    trials = race_search.trials
+    with guarded():
+        try:
+            # It fills caches, and shows which functions only make a coroutine.
+            race_search.run_in_order(race_search.orders[0], 0)
+            race_search.learn()
+            if token is not None:
+                run = replay_checked(
+                    trials.scenario, token, "strict", MAX_STEPS, real, is_warm=True
+                )
+                failure = None if run.ok else _with_command(failure_of(run, trials.scenario))
+                return Verdict(run.ok, 1, exhausted=False, failure=failure, bound=None, distinct=1)
+            plans = [race_search.statement_orders(), trials.plan(_STRATEGY)]
+            deadline = None if budget is None else perf_counter() + budget
+            found = race_search.search(plans, schedules, deadline)
+        except SerialRunFailed as failed:
+            failure = failure_of(failed.run, trials.scenario)
+            failure = replace(failure, command=f"{_WHERE}(...)")
+            return Verdict(ok=False, runs=0, exhausted=False, failure=failure, bound=None)
+        if found.interleaving is Interleaving.NEVER:
+            found.warnings[NEVER_INTERLEAVED] = None
+        verdict = verdict_of(SearchRequest(trials, schedules, _STRATEGY, budget), found)
+    if verdict.failure is not None:
+        return replace(verdict, failure=_with_command(verdict.failure))
+    return _with_remarks(verdict, race_search)
+
+
+def _with_command(failure: Failure) -> Failure:
+    return replace(failure, command=f'{_WHERE}(..., token="{failure.token}")')
+
+
+def _with_remarks(verdict: Verdict, race_search: RaceSearch) -> Verdict:
+    left_out = list(verdict.left_out)
+    if not race_search.serial.has_changes:
+        left_out.append(_NO_STATE)
+    generated = dict.fromkeys(".".join(each[:2]) for each in race_search.serial.generated.places)
+    if generated:
+        names = ", ".join(name.rstrip(".") for name in generated)
+        left_out.append(f"the exact values of what is generated ({names})")
+    listed = {
+        f"{race.kind} ({race.results} at once)": race_search.counts[text]
+        for text, race in race_search.listed.items()
+    }
+    return replace(verdict, left_out=tuple(left_out), allowed=verdict.allowed | listed)
+
+
+def _check_arguments(operations: Sequence[object], setup: object, observe: object) -> None:
+    named = {f"the {name} operation": each for name, each in zip(NAMES, operations, strict=False)}
+    hooks = {"setup": setup, "observe": observe}
+    named |= {name: hook for name, hook in hooks.items() if hook is not None}
+    wrong = [name for name, each in named.items() if not (callable(each) or _is_program(each))]
+    if wrong:
+        got = quoted(named[wrong[0]])
+        for each in filter(inspect.iscoroutine, named.values()):
+            each.close()  # otherwise, Python warns that it was never awaited
+        raise TypeError(
+            f"{_WHERE}: {wrong[0]} must be a program or a function, got {got}; it runs many times, "
+            "so write a call as lambda: pay(100)"
+        )
+    if not 1 < len(operations) <= len(NAMES):
+        raise ValueError(
+            f"{_WHERE}: expected 2 to {len(NAMES)} operations, got {len(operations)}; to race one "
+            "with itself, pass it twice"
+        )
+
+
+def _is_program(value: object) -> bool:
+    return isinstance(value, Program)

@@ -1,0 +1,244 @@
+"""`SerialOutcomes`: how operations may end, and the kind of finding if they have ended otherwise.
+
+| an outcome that no serial order has                  | kind       |
+|------------------------------------------------------|------------|
+| some are refused, and the rest is as without them    | `refusal`  |
+| one fails, and the state is as with it or without it | `error`    |
+| only the results differ                              | `response` |
+| the state differs                                    | `data`     |
+
+Invariant: no text value of a database is written into a finding, and no value at all of a column
+that names a secret.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from decimal import Decimal
+from itertools import combinations, zip_longest
+from typing import Final, NamedTuple
+
+from effactor._quoting import quoted
+from effactor.errors import NotComparable, RaceFound
+from effactor_interpreters.simulation.choices.conditions import plural
+from effactor_interpreters.simulation.servers.sql_text import names_secret
+from effactor_interpreters.testing.races.generated import (
+    ComparedOutcome,
+    ComparedRow,
+    ComparedState,
+    Generated,
+    GeneratedValues,
+    RowId,
+)
+from effactor_interpreters.testing.races.outcomes import OBSERVED, Leaf, Outcome, Place
+
+NAMES: Final = ("first", "second", "third", "fourth")
+"""Of the operations, in reports and as the paths of their tasks."""
+
+_LEFT_BEHIND: Final = (
+    "something remains from run to run, such as a rate limiter, a counter or a cache in memory, or "
+    "rows that reset does not remove; or the code decides at random"
+)
+
+
+class _Serial(NamedTuple):
+    outcome: Outcome
+    compared: ComparedOutcome
+
+
+class _Difference(NamedTuple):
+    """*column* is `table.column`, or only the table if the number of its rows differs."""
+
+    column: str
+    text: str
+
+
+class SerialOutcomes:
+    """The outcomes of all serial orders, and of their beginnings, down to the empty one.
+
+    Args:
+        variants: For each of these, the outcomes of its runs.
+        are_alike: Whether the operations are one and the same, so that one order stands for all.
+
+    Attributes:
+        generated: What has differed between the runs of an order.
+
+    Raises:
+        NotComparable: If more than generated values have differed.
+    """
+
+    def __init__(self, variants: Sequence[Sequence[Outcome]], *, are_alike: bool) -> None:
+        self.generated: GeneratedValues = GeneratedValues(variants)
+        self._are_alike = are_alike
+        for first, *others in variants:
+            for other in others:
+                self._check_alike(first, other)
+        outcomes = [outcome for each in variants for outcome in each]
+        _check_some_success(outcomes)
+        self._serial = [_Serial(each, self.generated.compared(each)) for each in outcomes]
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether any order has changed the state."""
+        return any(serial.outcome.changed_rows for serial in self._serial)
+
+    def _check_alike(self, one: Outcome, other: Outcome) -> None:
+        first = self.generated.blanked(one)
+        second = self.generated.blanked(other)
+        if first.results != second.results:
+            what = f"the results are {_results(one)} in one run, and {_results(other)} in another"
+        elif first.state != second.state:
+            what = next(_differences(first.state, second.state, "in one run", "in another")).text
+        else:
+            return
+        raise NotComparable(f"in the same serial order, {what}", _LEFT_BEHIND)
+
+    def race_in(self, outcome: Outcome) -> RaceFound | None:
+        """Judge what the operations have done at once; None if a serial order does the same."""
+        compared = self.generated.compared(outcome)
+        everyone = frozenset(outcome.results)
+        refused = [index for index, result in outcome.results.items() if result.is_refusal]
+        failed = [index for index, result in outcome.results.items() if result.is_failure]
+
+        def with_same_state(left_out: Iterable[int]) -> Iterator[tuple[frozenset[int], _Serial]]:
+            for absent in _subsets(list(left_out)):
+                present = everyone - absent
+                for serial in self._orders_of(present):
+                    if serial.compared.state == compared.state:
+                        yield present, serial
+
+        for present, serial in with_same_state(refused):
+            if self._have_same_results(present, compared, serial.compared):
+                return None if present == everyone else self._finding("refusal", outcome, compared)
+        for present, serial in with_same_state(refused):
+            failing = [index for index, each in serial.outcome.results.items() if each.is_failure]
+            fails_as_often = len(present.intersection(failed)) <= len(failing)
+            if fails_as_often:
+                return self._finding("response", outcome, compared)
+        is_harmless = next(with_same_state([*refused, *failed]), None) is not None
+        return self._finding("error" if is_harmless else "data", outcome, compared)
+
+    def _orders_of(self, present: frozenset[int]) -> list[_Serial]:
+        if self._are_alike:
+            return [each for each in self._serial if len(each.compared.results) == len(present)]
+        return [each for each in self._serial if each.compared.results.keys() == present]
+
+    def _have_same_results(
+        self, present: frozenset[int], at_once: ComparedOutcome, serial: ComparedOutcome
+    ) -> bool:
+        results = {index: at_once.results[index] for index in present}
+        if self._are_alike:
+            return Counter(results.values()) == Counter(serial.results.values())
+        return results == serial.results
+
+    def _finding(self, kind: str, outcome: Outcome, compared: ComparedOutcome) -> RaceFound:
+        complete = self._orders_of(frozenset(outcome.results))
+        nearest = min(complete, key=lambda each: _distance(each.compared.state, compared.state))
+        differences: list[_Difference] = []
+        if kind == "data":
+            words = "at once", "one after the other"
+            differences += _differences(compared.state, nearest.compared.state, *words)
+        race = RaceFound(
+            kind,
+            _results(outcome),
+            _results(nearest.outcome),
+            tuple(sorted({each.text for each in differences})),
+            tuple(sorted({each.column for each in differences})),
+        )
+        if kind == "error":
+            race.__cause__ = next((r.raised for r in outcome.results.values() if r.raised), None)
+        return race
+
+
+def _check_some_success(outcomes: Sequence[Outcome]) -> None:
+    """Refuse an operation that always fails: it could be part of no race, and so be green."""
+    for index in sorted({index for outcome in outcomes for index in outcome.results}):
+        results = [outcome.results[index] for outcome in outcomes if index in outcome.results]
+        is_ever_first = any(next(iter(each.results), None) == index for each in outcomes)
+        if is_ever_first and all(result.is_failure for result in results):
+            error = NotComparable(
+                f"the {NAMES[index]} operation ends with {results[0].text} in each serial order",
+                "make it succeed when it runs alone",
+            )
+            raise error from results[0].raised
+
+
+def _subsets(indexes: Sequence[int]) -> list[frozenset[int]]:
+    sizes = range(len(indexes) + 1)
+    return [frozenset(each) for size in sizes for each in combinations(indexes, size)]
+
+
+def _results(outcome: Outcome) -> str:
+    return " and ".join(outcome.results[index].text for index in sorted(outcome.results))
+
+
+# ---------------------------------------------------------------- differences in words
+
+
+def _distance(one: ComparedState, other: ComparedState) -> int:
+    def leaves(state: ComparedState) -> set[tuple[Leaf, int]]:
+        return {(leaf, count) for row, count in state for leaf, _ in row}
+
+    return len(leaves(one) ^ leaves(other)) + len(one ^ other)
+
+
+def _differences(
+    one: ComparedState, other: ComparedState, in_one: str, in_other: str
+) -> Iterator[_Difference]:
+    surplus = Counter(dict(one))
+    surplus.subtract(dict(other))
+    only_in_one = sorted(surplus.elements(), key=_sort_key)
+    only_in_other = sorted((-surplus).elements(), key=_sort_key)
+    more = Counter[str]()
+    for row in only_in_one:
+        table = _table_of(row)
+        similar = [each for each in only_in_other if _table_of(each) == table]
+        if not similar:
+            more[table] += 1
+            continue
+        twin = max(similar, key=lambda each: len(each & row))  # noqa: B023 - it is called here
+        only_in_other.remove(twin)
+        ours = _by_place(row - twin)
+        theirs = _by_place(twin - row)
+        for place in sorted({*ours, *theirs}):
+            for a, b in zip_longest(
+                ours.get(place, ()), theirs.get(place, ()), fillvalue="missing"
+            ):
+                name = ".".join(filter(None, place)).replace(".[", "[")
+                text = f"{name} is {a} {in_one}, and {'another' if a == b else b} {in_other}"
+                yield _Difference(".".join(place[:2]), text)
+    more.subtract(map(_table_of, only_in_other))
+    for table, count in more.items():
+        amount = f"{plural(abs(count), 'row')} {'more' if count > 0 else 'less'}"
+        yield _Difference(table, f"{table} has {amount} {in_one} than {in_other}")
+
+
+def _sort_key(row: ComparedRow) -> list[tuple[Place, list[str]]]:
+    return sorted(_by_place(row).items())
+
+
+def _table_of(row: ComparedRow) -> str:
+    leaf, _ = next(iter(row))
+    return leaf.place[0]
+
+
+def _by_place(leaves: ComparedRow) -> dict[Place, list[str]]:
+    texts: dict[Place, list[str]] = {}
+    for leaf, _ in leaves:
+        texts.setdefault(leaf.place, []).append(_shown(leaf.place, leaf.value))
+    return {place: sorted(each) for place, each in texts.items()}
+
+
+def _shown(place: Place, value: Hashable) -> str:
+    if isinstance(value, Generated):
+        return value.value
+    if isinstance(value, RowId):
+        return "the id of one row"
+    if value is None:
+        return "null"
+    if place[0] == OBSERVED:
+        return quoted(value, 60)
+    if names_secret(".".join(place)):
+        return "one value"
+    return str(value) if isinstance(value, int | float | Decimal) else "one text"
