@@ -118,7 +118,7 @@ def free_now() -> Program[datetime]:
 
     Returns:
         A program that returns a `datetime` in UTC. In the simulator it is virtual and starts at
-        2000-01-01.
+        2000-01-01; with `servers` or `reset`, at the real time.
     """
     return Now()
 

@@ -57,6 +57,7 @@ def check_that_runs_are_alike(use: Use, server: str, runner: asyncio.Runner) -> 
     async def outside() -> None:
         await use()
 
+    run_once(scenario, server)  # in the first, SQLAlchemy asks the server for its version
     digests = [run_once(scenario, server).digest, run_once(scenario, server).digest]
     runner.run(outside())
     digests.append(simulate(scenario, servers=[server], reset=outside).digest)
@@ -204,6 +205,62 @@ def test_blocking_psycopg_in_threads_takes_turns_at_each_statement(url: str, psy
     report = str(explore(scenario, 20, servers=[url]))
     assert "an update is lost" in report
     assert "socket." not in report.partition("raised:")[0]
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "psycopg2"])
+def test_a_race_inside_of_one_statement_is_found_with_a_blocking_driver(
+    url: str, driver: str
+) -> None:
+    def run(sql: str, *parameters: object) -> int:
+        with closing(import_module(driver).connect(url)) as connection:
+            connection.autocommit = True
+            cursor = connection.cursor()
+            cursor.execute(sql, parameters)
+            return int(cursor.rowcount)
+
+    async def scenario() -> None:
+        sql = "INSERT INTO tag SELECT %s WHERE NOT EXISTS (SELECT FROM tag)"
+        counts = await asyncio.gather(*(asyncio.to_thread(run, sql, name) for name in "ab"))
+        assert sum(counts) == 1, "inserted twice"
+
+    reset = partial(run, "CREATE TABLE IF NOT EXISTS tag (name text); DELETE FROM tag")
+    assert "inserted twice" in str(explore(scenario, 20, servers=[url], reset=reset))
+
+
+def test_a_blocking_statement_on_the_loop_gets_the_lock_of_an_implicit_commit(
+    url: str, psycopg: Any
+) -> None:
+    async def scenario() -> None:
+        blocking = psycopg.connect(url, autocommit=True)
+        async with await psycopg.AsyncConnection.connect(url, autocommit=True) as other:
+            task = asyncio.create_task(other.execute("UPDATE counter SET n = n"))
+            await asyncio.sleep(0.001)
+            blocking.execute("UPDATE counter SET n = n")
+            await task
+
+    verdict = explore(scenario, 20, servers=[url])
+    assert verdict.ok, str(verdict)
+
+
+@pytest.mark.parametrize("how", ["blocking call", "lock", "neither"])
+def test_the_verdict_says_if_two_requests_never_interleaved(
+    url: str, psycopg: Any, how: str
+) -> None:
+    async def request(lock: asyncio.Lock) -> None:
+        if how == "blocking call":
+            with psycopg.connect(url) as blocking:
+                blocking.execute("SELECT n FROM counter")
+            return
+        async with lock, await psycopg.AsyncConnection.connect(url) as connection:
+            await connection.execute("SELECT n FROM counter")
+
+    async def scenario() -> None:
+        lock = asyncio.Lock()
+        await asyncio.gather(request(lock), request(lock if how == "lock" else asyncio.Lock()))
+
+    text = str(explore(scenario, 3, servers=[url]))
+    assert text.splitlines()[0].endswith("no failure")
+    assert ("two workers may still race" in text) == (how != "neither")
 
 
 def test_psycopg_reaches_no_server_that_is_not_named(url: str, psycopg: Any) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import io
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 TABLE = "CREATE TABLE account (id int PRIMARY KEY, balance int)"
 ROWS = "DELETE FROM account; INSERT INTO account VALUES (1, 100), (2, 100)"
 LOCK = "SELECT balance FROM account WHERE id = $1 FOR UPDATE"
+PROTOCOLS = pytest.mark.parametrize("arguments", [(), (0,)], ids=["simple", "extended"])
 
 
 @pytest.fixture(scope="module")
@@ -115,7 +117,7 @@ def test_a_deadlock_of_three_is_not_drawn_as_one_of_two(url: str) -> None:
     async def scenario() -> None:
         await asyncio.gather(*map(lock_two, range(3)))
 
-    # The budget ends the search for a passing run, in which each deadlock takes real time.
+    # The budget ends the shrinking, in which each deadlock takes real time.
     failure = explore(scenario, 1, budget=1, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
     assert "deadlock detected" in str(failure.error)
@@ -156,9 +158,76 @@ def test_a_slow_statement_is_one_step_and_takes_no_virtual_time(url: str) -> Non
         async with connected(url) as connection, asyncio.timeout(0.001):
             await connection.execute("SELECT pg_sleep(0.05)")
 
-    assert run_once(scenario, url).recorded.left_out[-1] == (
-        "other times of Postgres's clock (pg_sleep in a statement)"
-    )
+    run_once(scenario, url)
+
+
+def test_a_run_begins_at_the_time_of_the_server(url: str) -> None:
+    async def scenario() -> None:
+        async with connected(url) as connection:
+            sql = "SELECT now() BETWEEN $1 AND $1 + interval '1 minute'"
+            assert await connection.fetchval(sql, datetime.now(UTC))
+
+    verdict = explore(scenario, 3, servers=[url])
+    assert verdict.ok
+    assert verdict.warnings == ()
+
+
+@pytest.mark.parametrize("passes", [True, False])
+def test_a_statement_after_a_sleep_is_named_first(url: str, *, passes: bool) -> None:
+    async def scenario() -> None:
+        await asyncio.sleep(2)
+        await reset(url)
+        assert passes
+
+    lines = str(explore(scenario, 1, servers=[url])).splitlines()
+    assert "Postgres's clock did not follow the sleeps" in lines[1]
+
+
+@PROTOCOLS
+def test_a_race_inside_of_one_statement_is_found(url: str, arguments: tuple[int, ...]) -> None:
+    async def add(number: int) -> object:
+        sql = (
+            f"INSERT INTO account SELECT {number}, {'$1' if arguments else 0} "  # noqa: S608
+            "WHERE NOT EXISTS (SELECT FROM account WHERE id > 2)"
+        )
+        async with connected(url) as connection:
+            return await connection.execute(sql, *arguments)
+
+    async def scenario() -> None:
+        assert "INSERT 0 0" in await asyncio.gather(add(3), add(4)), "inserted twice"
+
+    failure = explore(scenario, 3, budget=1e-9, servers=[url], reset=partial(reset, url)).failure
+    assert failure is not None
+    assert "inserted twice" in str(failure.error)
+    assert " committed `INSERT INTO account" in failure.conflict, "although no time was left"
+    assert "COMMIT (implicit)" in failure.explain(width=200)
+    assert " committed " in failure.race
+
+
+@PROTOCOLS
+def test_a_statement_whose_commit_is_kept_back_ends_as_on_the_server(
+    url: str, arguments: tuple[int, ...]
+) -> None:
+    zero = "$1::int" if arguments else "0"
+
+    async def scenario() -> None:
+        async with connected(url) as connection:
+            await connection.execute("CREATE TEMP TABLE t (n int UNIQUE INITIALLY DEFERRED)")
+            insert = f"INSERT INTO t VALUES ({zero})"  # noqa: S608
+            assert await connection.execute(insert, *arguments) == "INSERT 0 1"
+            assert not connection.is_in_transaction()
+            with pytest.raises(asyncpg.UniqueViolationError):  # in the commit
+                await connection.execute(insert, *arguments)
+            with pytest.raises(asyncpg.DivisionByZeroError):
+                await connection.execute(f"UPDATE t SET n = 1 / {zero}", *arguments)  # noqa: S608
+            assert not connection.is_in_transaction()
+            await connection.execute("VACUUM t")  # which no transaction may hold
+            await connection.execute("DELETE FROM t; BEGIN")
+            assert connection.is_in_transaction()
+            assert await connection.execute("ROLLBACK") == "ROLLBACK"
+            assert await connection.fetchval("SELECT count(*) FROM t") == 1
+
+    run_once(scenario, url)
 
 
 def test_the_server_ends_a_deadlock_within_the_step_that_closes_it(url: str) -> None:
@@ -358,9 +427,13 @@ def test_without_reset_runs_that_differ_say_so(url: str) -> None:
 def test_runs_may_differ_once_the_server_has_chosen_between_waiters(url: str, differs: str) -> None:
     runs = count(1)
 
+    async def sleep_often(times: int) -> None:
+        for _ in range(times):
+            await asyncio.sleep(1)
+
     async def scenario() -> None:
         number = next(runs)
-        await asyncio.sleep(number if differs == "before" else 0)
+        await sleep_often(number if differs == "before" else 0)
         async with connected(url) as holder, connected(url) as one, connected(url) as other:
             await holder.execute("BEGIN; UPDATE account SET balance = 0")
             both = asyncio.gather(
@@ -369,7 +442,7 @@ def test_runs_may_differ_once_the_server_has_chosen_between_waiters(url: str, di
             await until_all_wait()
             await holder.execute("COMMIT")
             await both
-        await asyncio.sleep(number)
+        await sleep_often(number)
 
     verdict = explore(scenario, 1, servers=[url], max_delay=0)
     assert verdict.ok == (differs == "after")
@@ -377,21 +450,19 @@ def test_runs_may_differ_once_the_server_has_chosen_between_waiters(url: str, di
         assert "other orders of statements that one commit wakes" in str(verdict)
 
 
-def test_the_clock_and_the_random_numbers_of_the_server_are_named(
+def test_the_random_numbers_of_the_server_are_named(
     url: str, postgres_server: PostgresNode
 ) -> None:
-    postgres_server.sql("CREATE TABLE log (at timestamptz DEFAULT now())", url)
+    postgres_server.sql("CREATE TABLE log (id uuid DEFAULT gen_random_uuid())", url)
 
     async def scenario() -> object:
         async with connected(url) as connection:
             await connection.execute("INSERT INTO log DEFAULT VALUES")
             return await connection.fetchval("SELECT random()")
 
-    failure = explore(scenario, 2, servers=[url], reset=lambda: None).failure
-    assert failure is not None
-    assert isinstance(failure.error, NonDeterminism)
-    assert "Postgres's clock (now in a default of log)" in failure.error.likely
-    assert "random numbers of Postgres (random in a statement)" in failure.error.likely
+    text = str(explore(scenario, 2, servers=[url]))
+    assert "random numbers of Postgres (gen_random_uuid in a default of log)" in text
+    assert "random numbers of Postgres (random in a statement)" in text
 
 
 def test_a_client_that_demands_tls_is_told_why_it_fails(url: str) -> None:

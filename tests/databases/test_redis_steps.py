@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -16,6 +17,7 @@ from shell import Shell
 
 from effactor.errors import EscapedEffect
 from effactor.interpreters import explore, simulate
+from effactor_interpreters.simulation.sandbox.guard import outside_simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -175,7 +177,7 @@ def test_a_message_arrives_in_the_step_that_publishes_it(url: str, protocol: int
 
 
 @pytest.mark.search
-def test_a_script_needs_no_load_in_the_first_run(url: str, redis_server: RedisServer) -> None:
+def test_a_script_is_loaded_in_the_run_that_warms_up(url: str, redis_server: RedisServer) -> None:
     async def scenario() -> None:
         async with client_of(Redis, url) as client, client.lock("lock", timeout=10):
             pass
@@ -183,7 +185,70 @@ def test_a_script_needs_no_load_in_the_first_run(url: str, redis_server: RedisSe
     redis_server.do("SCRIPT", "FLUSH")
     verdict = explore(scenario, 1, servers=[url], reset=partial(flush, url))
     assert verdict.ok
-    assert verdict.left_out == ("other times of Redis's clock, by which keys expire (SET)",)
+    assert verdict.left_out == ()
+
+
+def test_a_key_expires_on_virtual_time_however_long_the_run_takes(url: str) -> None:
+    async def scenario() -> None:
+        async with client_of(Redis, url) as client:
+            await client.set("lock", 1, ex=100)
+            await client.set("kept", 1)
+            await asyncio.sleep(10)
+            first = await client.pttl("lock")
+            assert 80_000 < first <= 90_000
+            with outside_simulation():
+                time.sleep(1.5)
+            await asyncio.sleep(10)
+            assert await client.pttl("lock") == pytest.approx(first - 10_000, abs=700)
+            await client.expire("lock", 200)
+            await asyncio.sleep(190)
+            assert await client.exists("lock")
+            await asyncio.sleep(10)
+            assert await client.keys() == [b"kept"]
+
+    run_once(scenario, url)
+
+
+def test_an_absolute_expiry_is_on_the_virtual_clock(url: str) -> None:
+    async def scenario() -> None:
+        async with client_of(Redis, url) as client:
+            await asyncio.sleep(3600)
+            end = int(time.time()) + 600
+            await client.set("one", "EXAT", exat=end)
+            await client.set("other", 1)
+            await client.expireat("other", end)
+            await asyncio.sleep(590)
+            assert await client.mget("one", "other") == [b"EXAT", b"1"]
+            await asyncio.sleep(11)
+            assert await client.keys() == []
+
+    run_once(scenario, url)
+
+
+def test_time_that_passes_does_not_abort_the_transaction_of_a_watched_key(url: str) -> None:
+    async def scenario() -> None:
+        async with client_of(Redis, url) as client, client.pipeline() as pipeline:
+            await client.set("count", 1, ex=100)
+            await pipeline.watch("count")
+            await asyncio.sleep(50)
+            pipeline.multi()
+            assert await pipeline.incr("count").execute() == [2]
+            assert await client.ttl("count") <= 50
+
+    run_once(scenario, url)
+
+
+def test_keys_expire_in_each_database_that_is_named_and_in_no_other(url: str) -> None:
+    urls = [url, url.replace("/9", "/10"), url.replace("/9", "/11")]
+
+    async def scenario() -> list[object]:
+        clients = [client_of(Redis, each) for each in urls]
+        for client in clients:
+            await client.set("key", 1, ex=100)
+        await asyncio.sleep(100)
+        return [await client.getdel("key") for client in clients]
+
+    assert run_once(scenario, *urls[:2]).value == [None, None, b"1"]
 
 
 def test_a_failure_names_the_random_numbers_of_the_server_and_shows_no_secret(
@@ -248,9 +313,8 @@ def test_a_run_works_beside_an_older_release_of_redis_py(
     async def scenario() -> str:
         return "ran"
 
-    # These are missing before 4.6 and 4.2.
+    # It is missing before 4.6.
     monkeypatch.delattr("redis.asyncio.connection.AbstractConnection")
-    monkeypatch.delattr("redis.commands.core.AsyncScript")
     assert run_once(scenario, url).value == "ran"
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import time
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 from redis_servers import free_port
 
-from effactor.interpreters import explore, replay, simulate
+from effactor import free_now
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.servers.redis_messages import RedisCommand
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestRole
@@ -89,7 +91,72 @@ def test_reset_runs_before_each_run_and_outside_of_it(*, is_async: bool) -> None
     token = simulate(scenario, reset=chosen).token
     replay(scenario, token, reset=chosen)
     explore(scenario, 1, reset=chosen)
-    assert calls == ["real", "run"] * 4
+    assert calls == ["real", "run"] * 7, "three warm up, and explore repeats its first schedule"
+
+
+def test_with_reset_a_cache_that_fills_once_is_in_no_run_that_counts() -> None:
+    cache: list[None] = []
+
+    async def scenario() -> None:
+        if not cache:
+            await asyncio.create_task(asyncio.sleep(1))
+            cache.append(None)
+        await asyncio.gather(*(append(number) for number in range(2)))
+        assert order[-2:] == [0, 1]
+
+    async def append(number: int) -> None:
+        await asyncio.sleep(0.01)
+        order.append(number)
+
+    order: list[int] = []
+    failure = explore(scenario, reset=order.clear).failure
+    assert failure is not None
+    assert isinstance(failure.error, AssertionError)
+    cache.clear()  # as in another process
+    assert isinstance(replay(scenario, failure.token, reset=order.clear).error, AssertionError)
+
+
+def test_a_failure_of_the_run_that_warms_up_is_not_hidden() -> None:
+    errors = [KeyError("cold")]
+
+    def scenario() -> None:
+        if errors:
+            raise errors.pop()
+
+    verdict = explore(scenario, reset=nothing)
+    assert verdict.ok
+    assert "warning: the first run, which only warms up, failed with KeyError" in str(verdict)
+
+
+def test_each_run_begins_at_the_real_time_after_its_reset_and_a_token_replays() -> None:
+    resets: list[datetime] = []
+
+    def reset() -> None:
+        resets.append(datetime.now(UTC))
+
+    async def scenario(sim: Simulation) -> None:
+        async def stamp() -> None:
+            began = await sim.system.run_free(free_now())
+            assert resets[-1] <= began
+            await asyncio.sleep(0.01)
+            order.append(stamp)
+
+        order: list[object] = []
+        task = asyncio.create_task(stamp())
+        await asyncio.sleep(0.01)
+        order.append(scenario)
+        await task
+        if order[0] is stamp:
+            raise ValueError(time.time_ns())
+
+    failure = explore(scenario, reset=reset).failure
+    assert failure is not None
+    assert isinstance(failure.error, ValueError)
+    assert not getattr(failure.error, "__notes__", None)
+    first, second = (replay(scenario, failure.token, reset=reset) for _ in range(2))
+    assert isinstance(first.error, ValueError)
+    assert str(first.error) != str(second.error)
+    assert first.digest == second.digest
 
 
 def test_an_error_of_reset_is_raised_and_is_no_finding() -> None:
@@ -120,6 +187,20 @@ def test_an_error_of_reset_is_raised_and_is_no_finding() -> None:
 )
 def test_sql_is_shown_short_and_without_secrets(sql: str, parameters: Any, shown: str) -> None:
     assert short_sql(sql, parameters) == shown
+
+
+@pytest.mark.parametrize(
+    ("sql", "shown"),
+    [
+        (
+            """UPDATE "user" SET "password" = 'hunter2', "Pin" = 1234 WHERE "user"."id" = 7""",
+            """UPDATE user SET password = '...', "Pin" = ... WHERE id = ...""",
+        ),
+        ("""SELECT "it's", 'hunter2'""", """SELECT "it's", '...'"""),
+    ],
+)
+def test_in_postgres_double_quotes_hold_names(sql: str, shown: str) -> None:
+    assert short_sql(sql, quotes_names=True) == shown
 
 
 def test_an_error_is_shown_without_the_value_that_it_quotes() -> None:

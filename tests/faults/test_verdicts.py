@@ -40,7 +40,7 @@ def tells(sim: Simulation) -> None:
 )
 def test_a_verdict_names_its_conditions(conditions: dict[str, Any], said: str) -> None:
     text = str(explore(tells, 20, strategy="random", **conditions))
-    assert f"(strategy random, seed 0, {said})" in text
+    assert text.endswith(f"\n  search: strategy random, seed 0, {said}")
 
 
 @pytest.mark.search
@@ -53,7 +53,7 @@ def test_a_verdict_counts_the_faults_of_all_runs_by_kind() -> None:
     assert pauses
     assert verdict.injected["mailbox_full"] == 0
     assert (
-        f"; faults: crash {crashes} times (only /teller), pause {pauses} times, mailbox_full never"
+        f"  faults: crash {crashes} times (only /teller), pause {pauses} times, mailbox_full never"
     ) in str(verdict)
 
 
@@ -65,7 +65,7 @@ def test_a_planned_fault_counts_only_when_it_has_happened() -> None:
     assert injected(crash("/nobody", before_event=1)) == {"crash": 0}
     assert injected(crash("/account", before_event=9)) == {"crash": 0}
     text = str(explore(pure(1), faults=Faults(0, plan=crash("/nobody", at=1.0))))
-    assert "all schedules tried: no failure; faults: crash never (only /nobody)" in text
+    assert "all schedules tried: no failure\n  faults: crash never (only /nobody)" in text
 
 
 def test_faults_of_the_scenarios_own_hand_count_too() -> None:
@@ -74,9 +74,9 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
 
     text = str(explore(by_hand))
     assert text == (
-        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s), all schedules tried: "
-        "no failure; "
-        "faults: crash once"
+        "1 schedule, all schedules tried: no failure\n"
+        "  faults: crash once\n"
+        "  search: strategy portfolio, seed 0, order any, max_delay 1 s"
     )
 
 

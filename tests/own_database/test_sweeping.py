@@ -142,14 +142,18 @@ def test_no_finally_of_a_dead_process_writes_to_sqlite(
 
 
 @with_asyncpg
-def test_a_statement_outside_of_a_transaction_is_a_commit(shop: Bank) -> None:
+@pytest.mark.parametrize("arguments", [(), (1,)], ids=["simple", "extended"])
+def test_a_statement_outside_of_a_transaction_is_a_commit(
+    shop: Bank, arguments: tuple[int, ...]
+) -> None:
     pools: list[Any] = []
 
     async def open_pool() -> None:
         pools[:] = [await asyncpg.create_pool(shop.url.replace("+asyncpg", ""), min_size=0)]
 
     async def plain() -> None:
-        await pools[0].execute("UPDATE account SET cents = cents + 1 WHERE id = 1")
+        sql = "UPDATE account SET cents = cents + 1 WHERE id = $1"
+        await pools[0].execute(sql if arguments else sql.replace("$", ""), *arguments)
 
     failure = sweep(shop, free_call(plain), setup=open_pool).failure
     assert failure is not None
@@ -235,6 +239,9 @@ def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
 
     verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0)
     assert "points that only the first run has passed" in str(verdict)
+    cache.clear()
+    verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0, reset=int)
+    assert "only the first run" not in str(verdict), "with reset, the first run warms up"
 
 
 # ---------------------------------------------------------------- kill_replica

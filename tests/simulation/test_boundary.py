@@ -282,6 +282,27 @@ def test_datetimes_are_real_ones_in_a_simulation() -> None:
     ]
 
 
+def test_an_installed_package_reads_the_same_clock(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    package = ModuleType("installed")
+    vars(package).update(__file__=str(tmp_path / "site-packages/installed.py"), datetime=datetime)
+    monkeypatch.setitem(sys.modules, "installed", package)
+
+    def reads() -> datetime:
+        time.sleep(1.000_001)
+        return vars(package)["datetime"].now(tz=UTC)
+
+    assert in_a_handler(reads) == BEGIN + timedelta(seconds=1, microseconds=1)
+
+
+def test_the_class_datetime_is_as_before_after_a_simulation() -> None:
+    before = dict(vars(datetime))
+    saved = in_a_handler(lambda: datetime.now)
+    assert dict(vars(datetime)) == before
+    assert saved(UTC).year > BEGIN.year
+
+
 def test_a_subclass_of_datetime_made_in_a_simulation_reads_virtual_time() -> None:
     def uses() -> Any:
         class Stamp(datetime):

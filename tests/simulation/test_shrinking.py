@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
@@ -21,11 +22,13 @@ from effactor.programs import buggify
 from effactor_interpreters.simulation.choices.script import Retracing, Script
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
+from effactor_interpreters.simulation.exploration.explore import failure_of
+from effactor_interpreters.simulation.exploration.reduction import reduced
+from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import Setup
 from effactor_interpreters.simulation.shrinking import shrink as shrinking
-from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -180,7 +183,7 @@ def test_shrinking_ends_with_its_time_and_the_report_says_so(
     monkeypatch.setattr(shrinking, "SECONDS", 0)
     failure = explore(scenario, strategy="random").failure
     assert failure is not None
-    assert failure.reruns == 0
+    assert failure.reruns <= 5, "only the binary search for the last deviation that is needed"
     assert "shrinking reached its time limit" in failure.explain()
 
 
@@ -197,14 +200,19 @@ def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be
     assert failure.is_cut_short
 
 
-def test_after_the_budget_nothing_is_shrunk_and_no_run_that_passes_is_searched() -> None:
+@pytest.mark.parametrize("seed", range(3))
+def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) -> None:
     scenario = as_scenario("explore", overtaken_by_all(2, 2))
-    failure = explore(scenario).failure
-    assert failure is not None
-    trials_of = trials.Trials(scenario, 0, 10_000)
-    smallest = trials_of.smallest(replay(scenario, failure.token), 0, perf_counter())
-    assert smallest.reruns == 0
-    assert trials_of.explained(smallest, 0, perf_counter()).passing == NO_CONTRAST
+    trials_of = trials.Trials(scenario, seed, 10_000)
+    found = search(trials_of.plan("random"), trials_of, 2000)
+    assert found.failing is not None
+    with guarded():
+        finding = reduced(trials_of, found, found.failing, perf_counter())
+    assert finding.is_cut_short
+    assert replay(scenario, finding.passing.token).ok
+    failure = failure_of(finding.run, scenario)
+    failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
+    assert "  cause:   " in failure.explain()
 
 
 @pytest.mark.search

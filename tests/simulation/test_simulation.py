@@ -863,21 +863,13 @@ def test_the_broken_down_time_is_virtual_too() -> None:
 @pytest.mark.search
 def test_a_verdict_says_its_numbers() -> None:
     assert str(explore(in_turn)) == (
-        "1 schedule (strategy portfolio, seed 0, order any, max_delay 1 s, no faults), all "
-        "schedules tried: "
-        "no failure"
+        "1 schedule, all schedules tried: no failure\n"
+        "  search: strategy portfolio, seed 0, order any, max_delay 1 s, no faults"
     )
     text = str(explore(two_tells, 5000))
-    assert text == (
-        "191 runs of 20 schedules (strategy portfolio, seed 0, order any, max_delay 1 s, no "
-        "faults), "
-        "all schedules tried: no failure"
-    )
+    assert text.startswith("191 runs of 20 schedules, all schedules tried: no failure\n")
     text = str(explore(two_tells, 5, strategy="deviations"))
-    assert text.startswith(
-        "5 schedules (strategy deviations, seed 0, order any, max_delay 1 s, no faults): no "
-        "failure; "
-    )
+    assert text.startswith("5 schedules: no failure\n  tried: all schedules with at most ")
 
 
 def test_a_sometimes_report_says_only_that() -> None:

@@ -97,7 +97,7 @@ def test_what_the_scenario_allows_is_counted_in_the_verdict() -> None:
     verdict = explore(allows, 20)
     assert verdict.ok
     assert verdict.allowed == {"ValueError": verdict.runs}
-    assert "; allowed: ValueError" in str(verdict)
+    assert "\n  allowed: ValueError" in str(verdict)
 
 
 async def declared(sim: Simulation) -> None:
