@@ -35,9 +35,8 @@ if TYPE_CHECKING:
 asyncpg: Any = import_module("asyncpg")
 aiosqlite: Any = import_module("aiosqlite")
 
-IN_SIMULATION = [each for each in POSTGRES if each.id != "psycopg2"]
-with_each_driver = pytest.mark.parametrize("url", [*IN_SIMULATION, *SQLITE], indirect=True)
-with_asyncpg = pytest.mark.parametrize("url", IN_SIMULATION[1:2], indirect=True)
+with_each_driver = pytest.mark.parametrize("url", [*POSTGRES, *SQLITE], indirect=True)
+with_asyncpg = pytest.mark.parametrize("url", POSTGRES[2:3], indirect=True)
 RUNS = "postgresql://db/runs"
 TOTAL = "SELECT sum(cents) FROM account"
 
@@ -94,7 +93,7 @@ def test_the_same_sql_in_a_plain_call_fails_after_its_commit_and_replays(shop: B
     assert replayed.deviations == failure.deviations
 
 
-@pytest.mark.parametrize("url", [IN_SIMULATION[0], SQLITE[0]], indirect=True)
+@pytest.mark.parametrize("url", [POSTGRES[0], SQLITE[0]], indirect=True)
 @pytest.mark.parametrize("call", [free_call, free_thread])
 def test_a_blocking_step_dies_before_its_commit_and_the_check_may_block(
     shop: Bank, call: Callable[..., Program[Any]]
@@ -395,7 +394,7 @@ async def done(result: Any) -> Any:
     return await result if hasattr(result, "__await__") else result
 
 
-@pytest.mark.parametrize("url", IN_SIMULATION, indirect=True)
+@pytest.mark.parametrize("url", POSTGRES, indirect=True)
 @pytest.mark.parametrize("kind", ["session", "connection"])
 def test_a_simulated_start_and_signal_count_from_the_commit(shop: Bank, kind: str) -> None:
     async def scenario(sim: Simulation) -> None:

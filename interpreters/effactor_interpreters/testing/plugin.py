@@ -127,7 +127,7 @@ def _asks_for_simulator(item: pytest.Function) -> bool:
     # The fixture may be somebody else's of the same name.
     named = item._fixtureinfo.name2fixturedefs.get("sim", ())  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
     takes_sim = any(found.func.__module__ == __name__ for found in named[-1:])
-    # The mark of a class or module is for those of its tests that can be explored.
+    # The mark of a class or module is for its async tests alone.
     marked = any(mark.name == "explore" for mark in item.own_markers)
     is_async = iscoroutinefunction(item.obj)
     if getattr(item.obj, "is_hypothesis_test", False) and (takes_sim or marked):
@@ -136,11 +136,7 @@ def _asks_for_simulator(item: pytest.Function) -> bool:
             "instead of sim",
             pytrace=False,
         )
-    if marked and not takes_sim and not is_async:
-        pytest.fail(
-            "a test with pytest.mark.explore must be async or use the fixture sim", pytrace=False
-        )
-    return takes_sim or (is_async and item.get_closest_marker("explore") is not None)
+    return takes_sim or marked or (is_async and item.get_closest_marker("explore") is not None)
 
 
 @pytest.hookimpl(optionalhook=True, tryfirst=True)

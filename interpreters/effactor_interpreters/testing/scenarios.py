@@ -11,9 +11,11 @@ import asyncio
 import inspect
 import shutil
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from unittest import IsolatedAsyncioTestCase
 
 import pytest
 from _pytest.fixtures import resolve_fixture_function
@@ -21,6 +23,7 @@ from _pytest.unittest import TestCaseFunction
 
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
+from effactor_interpreters.simulation.scenario.simulation import call_in_thread
 from effactor_interpreters.testing.server_options import ServerOptions
 
 if TYPE_CHECKING:
@@ -35,6 +38,9 @@ if TYPE_CHECKING:
 
 Internals: TypeAlias = Any
 """An object of pytest whose private attributes are used. Their types differ between versions."""
+
+_Caller: TypeAlias = "Callable[[Callable[[], Any]], Any]"
+"""Calls a function in some thread, and returns its result."""
 
 SIM = pytest.StashKey["Simulation | None"]()
 """The simulation of the schedule that a test runs in."""
@@ -65,6 +71,9 @@ def set_up_shared(item: Internals) -> None:
     anew = set(made_anew(item)) - {"tmp_path"}
     for name in [name for name in item.fixturenames if name not in anew]:
         item._request.getfixturevalue(name)
+    # pytest-django asks for its test database only from within a fixture of one test.
+    if item.get_closest_marker("django_db") and plugins.has_plugin("django"):
+        item._request.getfixturevalue("django_db_setup")
 
 
 def shared_async_fixtures(item: Internals) -> list[str]:
@@ -141,9 +150,24 @@ def _renew(item: Internals) -> None:
         item._request._fixture_defs["tmp_path"] = tmp_path
 
 
+def _needs_thread(item: Internals) -> bool:
+    """Tell whether a test and its fixtures are all plain functions that do not use the loop."""
+    if "sim" in item.fixturenames or iscoroutinefunction(item.obj):
+        return False
+    if item.cls is not None and issubclass(item.cls, IsolatedAsyncioTestCase):
+        return False
+    known = item._fixtureinfo.name2fixturedefs
+    definitions = [each for name in made_anew(item) for each in known.get(name, ())]
+    return not any(_is_async(inspect.unwrap(each.func)) for each in definitions)
+
+
+def _call_here(function: Callable[[], Any]) -> Any:
+    return function()
+
+
 @contextmanager
-def fixtures(item: Internals, sim: Simulation) -> Generator[None]:
-    """Make the fixtures for one schedule, and end them."""
+def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]:
+    """Make the fixtures for one schedule, and end them; *call* chooses their thread."""
     state = item.session._setupstate
     shared = state.stack.pop(item)
     state.stack[item] = ([], None)
@@ -155,14 +179,14 @@ def fixtures(item: Internals, sim: Simulation) -> Generator[None]:
     try:
         _empty_tmp_path(item)
         if isinstance(item, TestCaseFunction):
-            TestCaseFunction.setup(item)  # before pytest 8.2, this makes the instance
+            call(partial(TestCaseFunction.setup, item))  # before pytest 8.2, it makes the instance
         else:
-            pytest.Function.setup(item)
+            call(partial(pytest.Function.setup, item))
         yield
     except BaseException as error:
         failed = error
     try:
-        state.teardown_exact(item.parent)
+        call(partial(state.teardown_exact, item.parent))
     except BaseException as error:
         failed = failed or error
     finally:
@@ -270,21 +294,23 @@ class WithFixtures:
     def __init__(self, item: pytest.Function) -> None:
         self.__name__: str = item.name
         self._item = item
+        self._needs_thread = _needs_thread(item)
 
     def __call__(self, sim: Simulation) -> Any:
         """Run the test in this simulation."""
         item: Internals = self._item
-        with fixtures(item, sim):
+        call = partial(call_in_thread, sim) if self._needs_thread else _call_here
+        with fixtures(item, sim, call):
             declare_test(item.obj)
             if isinstance(item, TestCaseFunction):
-                return run_test_case(item, sim)
+                return call(partial(run_test_case, item, sim))
             for value in item.funcargs.values():
                 if isinstance(value, pytest.LogCaptureFixture):
                     value.clear()  # what other schedules have logged is not this one's
                 elif type(value).__name__.lower() == "subtests":  # of pytest or pytest-subtests
                     value.test = _no_subtest
             names = item._fixtureinfo.argnames
-            value = item.obj(**{name: item.funcargs[name] for name in names})
+            value = call(partial(item.obj, **{name: item.funcargs[name] for name in names}))
             return sim.run_coroutine(value) if inspect.iscoroutine(value) else value
 
 
@@ -301,6 +327,7 @@ class Plain:
         self._place = (*classes, node.originalname)
         self._arguments = {name: value_of(name) for name in names if name != "sim"}
         self._takes_sim = "sim" in names
+        self._needs_thread = _needs_thread(item)
 
     def __call__(self, sim: Simulation) -> Any:
         """Run the test in this simulation; a method has a new instance each time."""
@@ -310,4 +337,6 @@ class Plain:
             if inspect.isclass(found):
                 found = found()
         declare_test(found)
+        if self._needs_thread:
+            return call_in_thread(sim, partial(found, **self._arguments))
         return found(**self._arguments, **({"sim": sim} if self._takes_sim else {}))

@@ -6,7 +6,15 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.simulation.drivers import libpq, refused, shared_clients, sqlite, uvicorn
+from effactor_interpreters.simulation.drivers import (
+    django,
+    libpq,
+    psycopg2,
+    refused,
+    shared_clients,
+    sqlite,
+    uvicorn,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -16,11 +24,19 @@ if TYPE_CHECKING:
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "aiosqlite": sqlite.install,
+    "asgiref.sync": django.install_asgiref,
     "asyncpg": shared_clients.install_asyncpg,
+    "django.db": django.install,
+    "django.db.backends.postgresql.base": django.install_postgres,
+    "django.db.backends.sqlite3.base": django.install_sqlite,
+    "django.utils.asyncio": django.install_guard,
     "psycopg": libpq.install,
+    "psycopg2": psycopg2.install,
+    "psycopg2.pool": psycopg2.install_pools,
     "redis": shared_clients.install_redis,
     "redis.asyncio": shared_clients.install_async_redis,
     "sqlalchemy": shared_clients.install_sqlalchemy,
+    "starlette.testclient": refused.install_test_client,
     "uvicorn.server": uvicorn.install,
     **dict.fromkeys(refused.REACHING_CALLS, refused.install),
 }

@@ -185,12 +185,12 @@ class _Relays:
                 real.close()
                 raise
             return self._relays[fd]
-        raise _from_outside()
+        raise from_outside()
 
     def of(self, fd: int) -> _Relay:
         """Return the relay of a socket of libpq."""
         if fd not in self._relays:
-            raise _from_outside()
+            raise from_outside()
         return self._relays[fd]
 
     def _notice_closed(self) -> None:
@@ -208,7 +208,13 @@ class _Relays:
             self._folder.cleanup()
 
 
-def _from_outside() -> Exception:
+def redirected(connections: OpenConnections, parameters: dict[str, Any]) -> dict[str, Any]:
+    """Return the parameters of a connection, with a relay in place of the server."""
+    return connections.state(_Relays).redirected(parameters)
+
+
+def from_outside() -> Exception:
+    """Make the error for a connection that has no relay."""
     advice = "make it or its pool inside of the test, or share an engine of SQLAlchemy instead"
     return escape("a connection of psycopg that was made outside of this run", advice)
 
@@ -311,13 +317,14 @@ async def _wait_async(
     return relayed.result
 
 
-def _wait(
+def wait(
     psycopg: Foreign,
     _connections: object,
     operation: _Operation,
     fd: int | None = None,
     **options: Any,
 ) -> object:
+    """Run an operation, and block the thread whenever it waits for the server."""
     relayed = _RelayedOperation(psycopg, operation, fd)
     interval = _poll_interval(operation, options)
     for simulated in relayed.waits():
@@ -329,13 +336,17 @@ def _wait(
     return relayed.result
 
 
+def cancel(connections: OpenConnections, fd: int, backend_pid: int) -> None:
+    """Cancel the statement of a connection. libpq would block until the server has answered."""
+    relay = connections.state(_Relays).of(fd)
+    with closing(_connect(relay.address)) as simulated:
+        # The link knows the secret of the connection.
+        simulated.sendall(cancel_request(backend_pid.to_bytes(4) + bytes(4)))
+
+
 def _cancel(connections: OpenConnections, connection: Foreign) -> None:
-    """Stand for `cancel`, in which libpq would block until the server has answered."""
     if not connection.closed:
-        relay = connections.state(_Relays).of(connection.pgconn.socket)
-        with closing(_connect(relay.address)) as simulated:
-            # The link knows the secret of the connection.
-            simulated.sendall(cancel_request(connection.pgconn.backend_pid.to_bytes(4) + bytes(4)))
+        cancel(connections, connection.pgconn.socket, connection.pgconn.backend_pid)
 
 
 def install(patches: Patches, psycopg: Foreign) -> None:
@@ -344,14 +355,12 @@ def install(patches: Patches, psycopg: Foreign) -> None:
     async_attempts_of = psycopg.connection_async.conninfo_attempts_async
 
     def attempts(connections: OpenConnections, parameters: object) -> list[dict[str, Any]]:
-        relays = connections.state(_Relays)
-        return [relays.redirected(each) for each in attempts_of(parameters)]
+        return [redirected(connections, each) for each in attempts_of(parameters)]
 
     async def async_attempts(
         connections: OpenConnections, parameters: object
     ) -> list[dict[str, Any]]:
-        relays = connections.state(_Relays)
-        return [relays.redirected(each) for each in await async_attempts_of(parameters)]
+        return [redirected(connections, each) for each in await async_attempts_of(parameters)]
 
     def wait_connect(_connections: OpenConnections, *args: object, **options: object) -> object:
         return psycopg.waiting.wait_connect_gen(*args, **options)  # the same, but not in C
@@ -366,8 +375,8 @@ def install(patches: Patches, psycopg: Foreign) -> None:
     patches.put_inside(
         current_connections, psycopg.waiting, "wait_conn_async", partial(_wait_async, psycopg)
     )
-    patches.put_inside(current_connections, psycopg.waiting, "wait", partial(_wait, psycopg))
-    patches.put_inside(current_connections, psycopg.waiting, "wait_conn", partial(_wait, psycopg))
+    patches.put_inside(current_connections, psycopg.waiting, "wait", partial(wait, psycopg))
+    patches.put_inside(current_connections, psycopg.waiting, "wait_conn", partial(wait, psycopg))
     close_after_run(patches, psycopg.BaseConnection, lambda each: each.pgconn.finish())
     silence_after_run(patches, "psycopg")
     patches.put_inside(current_connections, psycopg.BaseConnection, "cancel", _cancel)

@@ -1,7 +1,8 @@
-"""Refuse drivers that reach their server from C, where the simulator would not notice it.
+"""Refuse the clients that a simulation cannot control, before they send anything.
 
-Both the call that connects and those that send are refused, because a connection may have been made
-before the simulation.
+Most are drivers that reach their server from C, where the simulator would not notice it. Both the
+call that connects and those that send are refused, because a connection may have been made before
+the simulation.
 """
 
 from __future__ import annotations
@@ -19,16 +20,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
 
 REACHING_CALLS: Final[dict[str, tuple[str, ...]]] = {
-    "psycopg2": (
-        "_connect",
-        "extensions.connection.commit",
-        "extensions.cursor.callproc",
-        "extensions.cursor.copy_expert",
-        "extensions.cursor.copy_from",
-        "extensions.cursor.copy_to",
-        "extensions.cursor.execute",
-        "extensions.cursor.executemany",
-    ),
     "MySQLdb.connections": ("Connection.__init__", "Connection.query"),
     "_mysql_connector": ("MySQL.connect", "MySQL.query", "MySQLPrepStmt.stmt_execute"),
     "pymssql": ("connect", "Cursor.callproc", "Cursor.execute", "Cursor.executemany"),
@@ -37,7 +28,7 @@ REACHING_CALLS: Final[dict[str, tuple[str, ...]]] = {
 """By module, the functions and methods that reach a server."""
 
 _ADVICE: Final = (
-    "it reaches its server from C, unseen; use asyncpg or psycopg 3 with servers=[url], or a fake"
+    "it reaches its server from C, unseen; use asyncpg or psycopg with servers=[url], or a fake"
 )
 
 
@@ -53,3 +44,17 @@ def install(patches: Patches, driver: ModuleType) -> None:
 
 def _refuse(driver: str, /, *_args: object, **_kwargs: object) -> NoReturn:
     raise escape(f"the driver {driver}", _ADVICE)
+
+
+def install_test_client(patches: Patches, testclient: ModuleType) -> None:
+    """Refuse Starlette's `TestClient`, which runs the application on a second event loop."""
+    for name in ("__enter__", "send"):
+        patches.put_inside(current_connections, testclient.TestClient, name, _refuse_test_client)
+
+
+def _refuse_test_client(*_args: object, **_kwargs: object) -> NoReturn:
+    raise escape(
+        "Starlette's TestClient",
+        "it runs a second event loop; in an `async def` test, use "
+        'httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://test")',
+    )

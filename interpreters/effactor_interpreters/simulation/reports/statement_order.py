@@ -38,8 +38,11 @@ _SENDERS: Final = 6
 
 WRITING_STATEMENTS: Final = ("INSERT", "UPDATE", "DELETE", "MERGE")
 
-_TRANSPORT: Final = re.compile(r"^the name lookup| (?:reached|after waiting for) socket\.")
-"""The records of how a driver gets to its server: it looks a name up, or a thread uses a socket."""
+_TRANSPORT: Final = re.compile(
+    r"^the name lookup|^the thread \S+ (?:began|ended)$"
+    r"| (?:reached|after waiting for) (?:socket\.|Thread\.join|ThreadPoolExecutor\.shutdown)"
+)
+"""The records of how statements get to a server: by name lookups, sockets, and their own threads."""
 
 OTHER_ORDER_PASSES: Final = "; in the other order, the test passes"
 """Ends the sentence on two statements."""

@@ -12,7 +12,10 @@ from effactor_interpreters.simulation.world.record import current_record
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
 
-_LOOP_IN_THREAD: Final = "a second event loop cannot be simulated; use a fake in the test"
+_LOOP_IN_THREAD: Final = (
+    "a second event loop cannot be simulated; make the test `async def` and await main(), or use "
+    "a fake in the test"
+)
 """What to say instead if that happens in a thread."""
 
 

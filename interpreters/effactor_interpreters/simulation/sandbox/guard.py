@@ -1,7 +1,7 @@
 """`guarded()`: patch the standard library, so that simulated code cannot leave the simulation.
 
 Clocks and entropy of the standard library are virtual while a simulation runs, and so is TCP;
-real sockets, processes and threads outside of pools raise `EscapedEffect` at the call site.
+real sockets and processes raise `EscapedEffect` at the call site.
 Everything is patched once for a campaign, that is for all runs of an `explore` or the like, and put
 back afterwards. Other threads, and code outside of a running simulation, get the originals. A name
 that a module has imported by itself, as in `from time import time`, is replaced too (`Patches`).
@@ -40,7 +40,12 @@ from effactor_interpreters.simulation.internals.patches import Patches, StableSe
 from effactor_interpreters.simulation.sandbox import io_of_bodies, network, time_and_random
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
 from effactor_interpreters.simulation.sandbox.loop import install_proxies, lend_to_tests
-from effactor_interpreters.simulation.sandbox.threads import locks, pools, sqlite_locks
+from effactor_interpreters.simulation.sandbox.threads import (
+    locks,
+    pools,
+    sqlite_locks,
+    started_threads,
+)
 from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.simulation.world.record import current_record
 
@@ -149,7 +154,6 @@ def _install(patches: Patches) -> None:
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
     refuse(_thread, "start_new_thread", "start_new_thread")
-    refuse(threading.Thread, "start")
     refuse(concurrent.futures.ProcessPoolExecutor, "submit")
     refuse(asyncio, "run", advice=AWAIT_IT)
     refuse(asyncio.Runner, "run", advice=AWAIT_IT)
@@ -157,6 +161,7 @@ def _install(patches: Patches) -> None:
     lend_to_tests(patches)
     locks.install(patches)
     pools.install(patches)
+    started_threads.install(patches)
     sqlite_locks.install(patches)
     io_of_bodies.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.

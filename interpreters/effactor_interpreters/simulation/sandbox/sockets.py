@@ -427,6 +427,9 @@ class MemorySocket(socket.socket):
 
     def _tell(self, news: str, data: bytes = b"") -> None:
         """Learn what the other end has done."""
+        if data and self._gateway is not None and self._timeout != 0:
+            self._unread += data  # A thread waits for this reply, and its next turn is the arrival.
+            return
         if not self._news:
             self._sent_at = self._network.clock.nanoseconds
         self._news = news
@@ -449,13 +452,15 @@ class MemorySocket(socket.socket):
             gateway = None if self._timeout == 0 else self._gateway
             while gateway is not None and not self.ready() & event and gateway.serve_now():
                 pass
-            return
+            # The statement waits for a lock, which a thread may still release.
+            if gateway is None or self.ready() & event or not self._network.threads.calls:
+                return
 
         def is_ready() -> bool:
             return self._fd < 0 or bool(self.ready() & event)
 
         threads = self._network.threads
-        if is_ready():
+        if is_ready() and self._gateway is None:  # A request to a real server is a choice itself.
             threads.let_others_run(f"socket.{call}")
         if not is_ready():
             wait = ThreadWait(f"socket.{call}", is_ready, self._timeout, is_for_network=True)

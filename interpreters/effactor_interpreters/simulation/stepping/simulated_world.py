@@ -84,6 +84,7 @@ from effactor_interpreters.simulation.stepping.outside import (
     SimulatedDatabase,
     SimulatedHost,
 )
+from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.rounds import RoundCounter
 from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
 from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper
@@ -115,6 +116,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.choices.script import Mode, RecordedFault, Tape
+    from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.storage.sqlite import SqliteDatabase
@@ -222,6 +224,7 @@ class SimulatedWorld:
             self.scheduler,
             conditions.jitter,
             self._step_within_step,
+            self._database_requests,
             self._thread_timed_out,
         )
         self._loop = SimulatedLoop(
@@ -410,6 +413,12 @@ class SimulatedWorld:
 
     def _step_within_step(self, options: list[SimulatedEvent]) -> None:
         self.stepper.step_within_step(options)
+
+    def _database_requests(self) -> list[Arrival]:
+        for look in self.connections.before_step:
+            look()
+        arrivals = self.scheduler.arrivals
+        return [event for event in arrivals if isinstance(event.subject, DatabaseRequest)]
 
     def _release(self, process: System) -> None:
         self.threads.kill(process)

@@ -339,7 +339,8 @@ def deadlock(
     """
     blocked = list(waiting(systems))
     is_task = any(task.effactor_path == SCENARIO for task in tasks)
-    is_any_waiting = bool(blocked) or is_task  # a stashed message alone blocks no program
+    is_test_blocked = is_task or any(call.is_test for call in threads.blocked())
+    is_any_waiting = bool(blocked) or is_test_blocked  # a stashed message alone blocks no program
     if not (is_any_waiting or threads.calls):
         return None
     graph = WaitForGraph(systems, tasks, threads)

@@ -130,6 +130,9 @@ def _attributes(message: Any) -> list[Any]:
     return [v for n, v in values.items() if not isinstance(getattr(cls, n, None), cached_property)]
 
 
+A_THREAD: Final = "the thread "
+"""How the name of a thread begins."""
+
 A_CALLBACK: Final = "a callback"
 """Who has failed, for an error that reached the exception handler without a task."""
 
@@ -210,6 +213,8 @@ class Unheard:
             story = f"the task {name} raised this error, and was never awaited: await it"
             if name == A_CALLBACK:
                 story = "only the exception handler of the loop received this error: catch it"
+            elif name.startswith(A_THREAD):
+                story = f"this error has ended {name}, and nobody can receive it: catch it"
             self._found.append((error, story, self._after_fault))
         for error, story, by in self._found:
             name = type(error).__name__

@@ -101,6 +101,9 @@ class Participants:
 
     def sender(self) -> str:
         """Return the path of the current actor, program or task."""
+        # First, because a task that blocks the loop is still the current one while threads run.
+        if self.thread_caller is not None:
+            return self.thread_caller
         task = current_tasks.get(self._loop)
         if isinstance(task, Cell):
             return task.ref.path
@@ -114,7 +117,7 @@ class Participants:
             return sender.path
         if isinstance(sender, Task):
             return self._path_of(sender)  # pyright: ignore[reportUnknownArgumentType]
-        return self.thread_caller or SCENARIO
+        return SCENARIO
 
     def _acting(self) -> object:
         """Return who acts, in whichever system: a cell, a run, a task, or None."""
@@ -138,6 +141,11 @@ class Participants:
     def is_in_program(self) -> bool:
         """Whether an actor or a program acts, and no plain task or callback."""
         return isinstance(self._acting(), Cell | ProgramRun)
+
+    @property
+    def is_outside_of_tasks(self) -> bool:
+        """Whether neither a task, nor an actor, nor a program acts."""
+        return self.current_task() is None and not self.is_in_program
 
     def current_task(self) -> object:
         """Return the task that runs, or the cell of a handler; None in a callback or a thread."""

@@ -1,6 +1,7 @@
-"""Functions in thread pools: they run in real threads, one at a time, and each switch is an event.
+"""Functions in threads: they run in real threads, one at a time, and each switch is an event.
 
 * `pools`: `ThreadPoolExecutor` and anyio's workers give their functions to the simulation
+* `started_threads`: so does `threading.Thread`
 * `locks`: waits for locks, conditions and queues
 * `scheduler`: which thread may run, and who waits for what
 * `sqlite_locks`: statements of `sqlite3`, and their waits for the lock of a database

@@ -72,7 +72,7 @@ class ThreadWait:
 
 @dataclass(slots=True, eq=False)
 class SimulatedPool:
-    """The threads of an executor, or the one of a worker of anyio.
+    """The threads of an executor, or the one of a `Thread` or of a worker of anyio.
 
     Attributes:
         name: What the names of its real threads begin with.
@@ -96,6 +96,7 @@ class ThreadCall:
     Attributes:
         name: Its name in sentences, such as `the thread of deposit#1`.
         caller: Path of the task or actor that has submitted it.
+        path: Under which it acts: that of its caller, or its own if it runs apart from that.
         owner: Path of the actor or run whose memory it uses, or that of the scenario.
         process: The replica in which it runs; None for the test.
         future: That of the executor; None for anyio.
@@ -105,11 +106,13 @@ class ThreadCall:
         event: The event by which it begins, continues or ends, while that may happen.
         outbox: What it has given to the loop in this turn.
         polls: How often it has let others run because it busy-waits.
+        is_test: Whether it is a plain test function, which begins and ends without an event.
         is_unwinding: Whether `RunEnded` has been raised in it.
     """
 
     name: str
     caller: str
+    path: str
     owner: str
     process: System | None
     pool: SimulatedPool
@@ -121,4 +124,5 @@ class ThreadCall:
     event: Arrival | None = None
     outbox: list[Job] = field(default_factory=list["Job"])
     polls: int = 0
+    is_test: bool = False
     is_unwinding: bool = False

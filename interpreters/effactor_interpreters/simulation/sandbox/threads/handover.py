@@ -85,6 +85,11 @@ class LockstepThread:
                 self._turns.put(None)
                 raise
 
+    @property
+    def ident(self) -> int | None:
+        """The identity of the real thread."""
+        return self._thread.ident
+
     def give_turn(self, job: Job) -> None:
         """Begin *job*, or resume it, and wait until it returns or suspends.
 

@@ -19,6 +19,7 @@ from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.threads import started_threads
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
@@ -63,7 +64,7 @@ def _submit(
             set_outcome = partial(future.set_exception, error)
         _complete(threads, future, set_outcome)
 
-    threads.submit(pool, job, future, is_lookup=is_lookup)
+    threads.submit(pool, job, future, function=function, is_lookup=is_lookup)
     return future
 
 
@@ -169,10 +170,12 @@ def install(patches: Patches) -> None:
 
     def start(thread: threading.Thread) -> None:
         threads = current_threads.get()
-        if threads is not None and type(thread).__module__.startswith("anyio._backends."):
+        if threads is None:
+            real_start(thread)
+        elif type(thread).__module__.startswith("anyio._backends."):
             vars(thread)["queue"] = _WorkerQueue(threads, thread)
         else:
-            real_start(thread)
+            started_threads.start(threads, thread)
 
     patches.put_inside(current_threads, ThreadPoolExecutor, "submit", submit)
     patches.put(ThreadPoolExecutor, "shutdown", shutdown)

@@ -5,7 +5,7 @@ All waits are one thing, a `ThreadWait`: a condition that is looked at before ea
 a timer. While the condition holds, the event by which the call continues is among the choices.
 
 The loop's own thread may wait too, for a lock or a future. As live, no task runs then, but the
-threads do. Their steps then lie within the step of the task that waits.
+threads and the real servers do. Their steps then lie within the step of the task that waits.
 
 Invariants:
 
@@ -23,6 +23,7 @@ Rejected:
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import count
@@ -43,12 +44,14 @@ from effactor_interpreters.simulation.sandbox.threads.calls import (
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LockHolders
 from effactor_interpreters.simulation.sandbox.threads.sqlite_uses import SqliteUses
+from effactor_interpreters.simulation.world.findings import A_THREAD, TaskError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Future
 
     from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
     from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock
@@ -78,17 +81,26 @@ _MOMENT: Final = 1 / SECOND
 """The minimum number of seconds that pass, so that a wait for the rest of a timeout ends."""
 
 
+def _name_of(function: object) -> str:
+    while isinstance(function, partial):
+        function = function.func
+    name = str(getattr(function, "__name__", ""))
+    return name if name.isidentifier() else "worker"
+
+
 class SimulatedThreads:
     """The calls of one run.
 
     Args:
         step_within_step: Lets one of some events happen while the loop's thread waits.
+        database_requests: Lists the requests that a database could execute now.
         timed_out: Learns that the timeout of a wait has expired.
 
     Attributes:
         calls: Those that have not ended, in the order of their submission.
         running: The one whose turn it is; None while the loop's thread runs.
-        pools: By executor, or by worker of anyio.
+        pools: By executor, `Thread` or worker of anyio.
+        died: The threads that an exception has ended.
         locks: Who holds which lock.
         sqlite: What replicas have open in `sqlite3`.
     """
@@ -102,11 +114,13 @@ class SimulatedThreads:
         scheduler: EventScheduler,
         jitter: float,
         step_within_step: Callable[[list[SimulatedEvent]], None],
+        database_requests: Callable[[], list[Arrival]],
         timed_out: Callable[[], None],
     ) -> None:
         self.calls: list[ThreadCall] = []
         self.running: ThreadCall | None = None
         self.pools: dict[object, SimulatedPool] = {}
+        self.died: list[TaskError] = []
         self.locks: LockHolders = LockHolders()
         self.sqlite: SqliteUses = SqliteUses()
         self._killed: list[ThreadCall] = []  # they are unwound at the end
@@ -117,11 +131,22 @@ class SimulatedThreads:
         self._scheduler = scheduler
         self._jitter = jitter
         self._step_within_step = step_within_step
+        self._database_requests = database_requests
         self._timed_out = timed_out
+        self._started_by: Counter[str] = Counter()  # how many calls run apart from each caller
         self._optional_switches = 0
         self._waits_of_loop = 0
 
     # ------------------------------------------------------------ calls
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the run is over."""
+        return self._record.has_ended
+
+    def current_process(self) -> System | None:
+        """Return the replica in which the calling code runs; None for the test."""
+        return self._participants.current_process()
 
     def submit(
         self,
@@ -129,33 +154,61 @@ class SimulatedThreads:
         job: Job,
         future: Future[object] | None = None,
         *,
+        function: object = None,
+        is_apart: bool = False,
         is_lookup: bool = False,
     ) -> None:
         """Let a job run in a thread, when its pool has room.
 
         Args:
             job: It raises nothing. The last thing that it gives to `send` is its result.
+            function: What the job calls. It names a call that runs apart from its caller.
+            is_apart: Whether it acts under a path of its own in any case.
             is_lookup: Whether it only looks up a host name, which shares nothing with others.
         """
         if self._record.has_ended:
             return
+        caller = path = self._participants.sender()
+        # Reports tell statements apart by their paths, so two calls at a time cannot share one.
+        is_taken = any(call.path == caller for call in self.calls)
+        if is_lookup:
+            name = f"the name lookup of {short(caller)}"
+        elif is_apart or (is_taken and not self._participants.is_in_program):
+            self._started_by[caller] += 1
+            path = f"{'' if caller == SCENARIO else caller}/thread#{self._started_by[caller]}"
+            name = A_THREAD + self._participants.clients.call(path, _name_of(function))
+        else:
+            name = self._unused_name(caller)
+        if not is_lookup:
+            self._record.left_out[_BETWEEN_WAITS] = None
+        call = self._add(name, path, pool, job, future)
+        if len(pool.calls) <= pool.size:
+            self._expect(call, "began", partial(self._begin, call))
+
+    def begin_test(self, pool: SimulatedPool, job: Job) -> ThreadCall:
+        """Run a plain test function until it waits. One that never does leaves no record."""
+        call = self._add(short(SCENARIO), SCENARIO, pool, job, None)
+        call.is_test = True
+        self._begin(call)
+        return call
+
+    def _add(
+        self, name: str, path: str, pool: SimulatedPool, job: Job, future: Future[object] | None
+    ) -> ThreadCall:
         caller = self._participants.sender()
         if self.running is None:
             owner = getattr(self._participants.current_task(), "effactor_owner", caller)
         else:
             owner = self.running.owner
-        if is_lookup:
-            name = f"the name lookup of {short(caller)}"
-        else:
-            name = self._unused_name(caller)
-            self._record.left_out[_BETWEEN_WAITS] = None
-        call = ThreadCall(
-            name, caller, owner, self._participants.current_process(), pool, job, future
-        )
+        call = ThreadCall(name, caller, path, owner, self.current_process(), pool, job, future)
         self.calls.append(call)
         pool.calls.append(call)
-        if len(pool.calls) <= pool.size:
-            self._expect(call, "began", partial(self._begin, call))
+        return call
+
+    def record_death(self, error: BaseException) -> None:
+        """Learn that the running call ends with an exception that nobody can receive."""
+        if self.running is not None and not self._record.has_ended:
+            self.died.append(TaskError(self.running.name, error))
 
     def _unused_name(self, caller: str) -> str:
         used = {call.name for call in self.calls}
@@ -179,7 +232,7 @@ class SimulatedThreads:
             action()
 
         ways: dict[str, Job] = {f"{call.name} {words}": happen}
-        call.event = self._scheduler.expect(call.caller, call.owner, ways, prompt=False)
+        call.event = self._scheduler.expect(call.path, call.owner, ways, prompt=False)
 
     def _begin(self, call: ThreadCall) -> None:
         pool = call.pool
@@ -203,13 +256,16 @@ class SimulatedThreads:
             # The job has returned. Its last action delivers its result, which is an event of its
             # own.
             result = actions.pop() if actions else None
-            self._expect(call, "ended", partial(self._finish, call, result))
+            if call.is_test:
+                actions.append(partial(self._finish, call, result))
+            else:
+                self._expect(call, "ended", partial(self._finish, call, result))
         for action in actions:
             action()
 
     def _give_turn(self, call: ThreadCall, thread: LockstepThread) -> None:
         self.running = call
-        self._participants.thread_caller = call.caller
+        self._participants.thread_caller = call.path
         self._participants.thread_system = call.process
         try:
             thread.give_turn(partial(self._run_job, call))
@@ -332,7 +388,8 @@ class SimulatedThreads:
         timer = self._scheduler.call_later(max(seconds, _MOMENT), expire, what)
         timer.system = None  # A pause of a replica stops no thread.
         if wait.is_sleep:
-            timer.is_work = True
+            timer.is_pause = call.is_test  # The test waits for work, and does none.
+            timer.is_work = not call.is_test
             jitter = self._jitter
             if jitter:
                 timer.latest += max(SOON, round(seconds * jitter * SECOND))
@@ -365,6 +422,8 @@ class SimulatedThreads:
         """Offer a switch at a call that could block, although it need not wait now."""
         call = self.running
         if call is None or call.wait is not None or self._record.has_ended:
+            return
+        if call.is_test and len(self.calls) == 1:
             return
         self._optional_switches += 1
         if self._optional_switches > _OPTIONAL_SWITCHES:
@@ -400,8 +459,9 @@ class SimulatedThreads:
         return True
 
     def _events_of_calls(self) -> list[SimulatedEvent]:
+        requests = self._database_requests()
         self.offer_events()
-        events = {call.event for call in self.calls}
+        events = {*requests, *(call.event for call in self.calls)}
         return [event for event in self._scheduler.arrivals if event in events]
 
     def _next_timers(self, wait: ThreadWait, deadline: int | None) -> list[SimulatedEvent]:
@@ -410,7 +470,7 @@ class SimulatedThreads:
         if not timers or (deadline is not None and timers[0].when > deadline):
             return []
         first = [timer for timer in timers if timer.when == timers[0].when]
-        if not all(timer.is_work for timer in first):
+        if not all(timer.is_work or timer.is_pause for timer in first):
             # No timeout may expire only because packets are not delivered.
             self._refuse_waits_for_network(wait)
         return [Firing(timer) for timer in first]

@@ -1,0 +1,175 @@
+"""psycopg2 in a simulation: it uses the relays of `libpq`, through its wait callback.
+
+With a wait callback, psycopg2 sends a request and then lets the callback wait for the reply. That
+is too late to refuse a connection, so the methods that send are replaced as well.
+
+Invariants:
+
+* A connection from outside of the run is refused before it sends anything.
+* No thread enters a connection in which another one is suspended: it would block in C.
+* The callback is set only during a run that has connected, because psycopg2 cannot `COPY` with one.
+"""
+
+# ruff: noqa: SLF001 - the function that connects has no public name
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from functools import partial
+from importlib import import_module
+from typing import TYPE_CHECKING, Final, NoReturn
+from weakref import WeakSet
+
+from effactor_interpreters.simulation.drivers import libpq
+from effactor_interpreters.simulation.drivers.pools import PerRun
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
+from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
+from effactor_interpreters.simulation.servers.connections import current_connections
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from effactor_interpreters.simulation.drivers.pools import Foreign
+    from effactor_interpreters.simulation.internals.patches import Patches
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
+
+_SENDING_OF_CONNECTION: Final = (
+    *("commit", "rollback", "reset", "set_client_encoding", "set_isolation_level", "set_session"),
+    *("tpc_begin", "tpc_commit", "tpc_prepare", "tpc_recover", "tpc_rollback"),
+)
+_SENDING_OF_CURSOR: Final = ("callproc", "execute", "executemany")
+_SENDING_OF_NAMED_CURSOR: Final = ("close", "fetchall", "fetchmany", "fetchone", "scroll")
+
+
+class _Psycopg2Connections:
+    """Those of one run.
+
+    Attributes:
+        made: All that it has made.
+        busy: Those in which a thread waits for the server.
+    """
+
+    def __init__(self, connections: OpenConnections) -> None:
+        self.made: WeakSet[Foreign] = WeakSet()
+        self.busy: WeakSet[Foreign] = WeakSet()
+        self._connections = connections
+        self._psycopg2: Foreign = sys.modules["psycopg2"]
+        self._extensions = self._psycopg2.extensions
+        self._callback_before = self._extensions.get_wait_callback()
+        self._wait_outside = self._callback_before or import_module("psycopg2.extras").wait_select
+        self._extensions.set_wait_callback(self._wait)
+
+    def _wait(self, connection: Foreign) -> None:
+        if current_connections.get() is not self._connections:
+            self._wait_outside(connection)
+            return
+        is_new = connection.status == self._extensions.STATUS_SETUP
+        if is_new:
+            self.made.add(connection)
+        self.busy.add(connection)
+        try:
+            fd = None if is_new else connection.fileno()
+            libpq.wait(self._psycopg2, self._connections, self._polls(connection), fd)
+        finally:
+            self.busy.discard(connection)
+
+    def _polls(self, connection: Foreign) -> Generator[tuple[int, int], int | None]:
+        """Yield what a connection waits for, as psycopg 3 does. Both use the same numbers."""
+        while (wanted := connection.poll()) != self._extensions.POLL_OK:
+            yield connection.fileno(), wanted
+
+    def wait_until_free(self, connection: Foreign) -> None:
+        """Let others run while one of them uses a connection."""
+        threads = current_threads.get()
+        while threads is not None and connection in self.busy:
+            threads.wait(
+                ThreadWait("a connection of psycopg2", lambda: connection not in self.busy)
+            )
+
+    def end(self) -> None:
+        self._extensions.set_wait_callback(self._callback_before)
+        for connection in self.made - self.busy:
+            with suppress(self._psycopg2.Error):
+                connection.close()
+
+
+def _enter(connections: OpenConnections, connection: Foreign) -> None:
+    """Do what comes before a connection sends."""
+    of_run = connections.state(_Psycopg2Connections)
+    if connection not in of_run.made:
+        raise libpq.from_outside()
+    of_run.wait_until_free(connection)
+
+
+def _of_connection(
+    real: Callable[..., object],
+    connections: OpenConnections,
+    connection: Foreign,
+    /,
+    *args: object,
+    **kwargs: object,
+) -> object:
+    _enter(connections, connection)
+    return real(connection, *args, **kwargs)
+
+
+def _of_cursor(
+    real: Callable[..., object],
+    connections: OpenConnections,
+    cursor: Foreign,
+    /,
+    *args: object,
+    **kwargs: object,
+) -> object:
+    if cursor.name is not None or real.__name__ in _SENDING_OF_CURSOR:
+        _enter(connections, cursor.connection)
+    return real(cursor, *args, **kwargs)
+
+
+def _cancel(connections: OpenConnections, connection: Foreign) -> None:
+    libpq.cancel(connections, connection.fileno(), connection.get_backend_pid())
+
+
+def _refuse(what: str, /, *_args: object, **_kwargs: object) -> NoReturn:
+    raise escape(f"psycopg2's {what}", "it blocks in C; use psycopg 3 or asyncpg for this")
+
+
+def install(patches: Patches, psycopg2: Foreign) -> None:
+    """Let psycopg2 connect to relays, and wait for them."""
+    extensions = psycopg2.extensions
+    real_connect = psycopg2._connect
+    real_close = extensions.connection.close
+    put = partial(patches.put_inside, current_connections)
+
+    def connect(connections: OpenConnections, dsn: str, **options: object) -> object:
+        if options.get("async") or options.get("async_"):
+            raise escape("psycopg2's asynchronous mode", "use psycopg 3 or asyncpg")
+        parameters = libpq.redirected(connections, extensions.parse_dsn(dsn))
+        connections.state(_Psycopg2Connections)
+        return real_connect(extensions.make_dsn(**parameters), **options)
+
+    def close(connections: OpenConnections, connection: Foreign) -> None:
+        if not connections.record.has_ended:
+            connections.state(_Psycopg2Connections).wait_until_free(connection)
+        real_close(connection)
+
+    put(psycopg2, "_connect", connect)
+    put(extensions.connection, "close", close)
+    put(extensions.connection, "cancel", _cancel)
+    put(extensions.connection, "lobject", partial(_refuse, "lobject"))
+    for name in _SENDING_OF_CONNECTION:
+        real = getattr(extensions.connection, name)
+        put(extensions.connection, name, partial(_of_connection, real))
+    for name in (*_SENDING_OF_CURSOR, *_SENDING_OF_NAMED_CURSOR):
+        put(extensions.cursor, name, partial(_of_cursor, getattr(extensions.cursor, name)))
+    for name in ("copy_expert", "copy_from", "copy_to"):
+        put(extensions.cursor, name, partial(_refuse, name))
+
+
+def install_pools(patches: Patches, pool: Foreign) -> None:
+    """Give each run the pools of `psycopg2.pool` without connections."""
+    for name in ("_pool", "_used", "_rused"):
+        PerRun(pool.AbstractConnectionPool, name, lambda _, used: type(used)()).install(patches)
+    PerRun(pool.AbstractConnectionPool, "closed", lambda _, used: used).install(patches)

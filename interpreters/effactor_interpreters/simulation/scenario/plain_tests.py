@@ -1,0 +1,62 @@
+"""`PlainTestThread`: a `def` test without `sim` runs in a thread of the simulation.
+
+Live, no event loop runs around such a test, and Django refuses its ORM where one does. The test may
+also wait for threads that need the simulated loop, as an async view or a server in the test does.
+
+Invariant: a test and its fixtures share one thread and one context, as they do live.
+"""
+
+from __future__ import annotations
+
+from contextvars import copy_context
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Generic, TypeVar, cast
+
+from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
+
+T = TypeVar("T")
+
+
+@dataclass(slots=True)
+class _Outcome(Generic[T]):
+    value: T | None = None
+    error: BaseException | None = None
+
+
+class PlainTestThread:
+    """The thread of one run's test.
+
+    Args:
+        pump: Lets events happen until a condition holds.
+    """
+
+    def __init__(self, world: SimulatedWorld, pump: Callable[[Callable[[], bool]], None]) -> None:
+        self._world = world
+        self._pump = pump
+        self._context = copy_context()
+        self._pool = world.threads.pools[self] = SimulatedPool("test", 1)
+
+    def call(self, function: Callable[[], T]) -> T:
+        """Call a function in the thread; return its result, or raise its exception."""
+        if self._pool.calls:
+            return function()  # The test is stuck in a run that has failed, but its fixtures end.
+        outcome = _Outcome[T]()
+        job = partial(self._run, function, outcome)
+        self._world.stepper.run(partial(self._world.threads.begin_test, self._pool, job))
+        if self._pool.calls:
+            self._pump(lambda: not self._pool.calls)
+        if outcome.error is not None:
+            raise outcome.error
+        return cast("T", outcome.value)  # it has returned
+
+    def _run(self, function: Callable[[], T], outcome: _Outcome[T]) -> None:
+        try:
+            outcome.value = self._context.run(function)
+        except BaseException as error:
+            outcome.error = error
