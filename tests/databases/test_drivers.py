@@ -230,16 +230,20 @@ def test_a_race_inside_of_one_statement_is_found_with_a_blocking_driver(
 def test_a_blocking_statement_on_the_loop_gets_the_lock_of_an_implicit_commit(
     url: str, psycopg: Any
 ) -> None:
-    async def scenario() -> None:
-        blocking = psycopg.connect(url, autocommit=True)
-        async with await psycopg.AsyncConnection.connect(url, autocommit=True) as other:
-            task = asyncio.create_task(other.execute("UPDATE counter SET n = n"))
-            await asyncio.sleep(0.001)
-            blocking.execute("UPDATE counter SET n = n")
-            await task
+    update = "UPDATE counter SET n = n"
 
-    verdict = explore(scenario, 20, servers=[url])
-    assert verdict.ok, str(verdict)
+    async def scenario() -> None:
+        async with await psycopg.AsyncConnection.connect(url, autocommit=True) as other:
+            with psycopg.connect(url, autocommit=True) as blocking:
+                task = asyncio.create_task(other.execute(update))
+                for _ in range(3):
+                    await asyncio.sleep(0)
+                blocking.execute(update)
+                await task
+
+    runs = [simulate(scenario, seed, servers=[url]) for seed in range(12)]
+    assert [run.error for run in runs if not run.ok] == []
+    assert any("waits for the lock" in line for run in runs for line in told(run))
 
 
 @pytest.mark.parametrize("how", ["blocking call", "lock", "neither"])

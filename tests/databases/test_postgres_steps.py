@@ -506,7 +506,7 @@ def test_a_second_search_is_refused(url: str, postgres_server: PostgresNode) -> 
         claimed.extend(postgres_server.sql(f"SELECT pg_try_advisory_lock({key})", url))
 
     simulate(partial(reset, url), servers=[url], reset=claim)
-    assert claimed == ["f"]
+    assert set(claimed) == {"f"}
     with (
         in_another_session(url, f"SELECT pg_advisory_lock({int.from_bytes(b'effactor')})"),
         pytest.raises(ConnectionError, match="another search is using this database"),

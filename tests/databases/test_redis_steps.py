@@ -197,7 +197,7 @@ def test_a_key_expires_on_virtual_time_however_long_the_run_takes(url: str) -> N
             first = await client.pttl("lock")
             assert 80_000 < first <= 90_000
             with outside_simulation():
-                time.sleep(1.5)
+                time.sleep(1.5)  # noqa: ASYNC251 - the real time that must not count
             await asyncio.sleep(10)
             assert await client.pttl("lock") == pytest.approx(first - 10_000, abs=700)
             await client.expire("lock", 200)

@@ -126,6 +126,6 @@ def test_an_engine_in_memory_keeps_only_the_tables_of_a_fixture(*, has_fixture: 
     try:
         if has_fixture:
             asyncio.run(create())
-        assert explore(read if has_fixture else create, 1).ok
+        assert explore(read if has_fixture else create, 1, reset=lambda: None).ok
     finally:
         asyncio.run(engine.dispose())

@@ -54,7 +54,8 @@ CHANCE: Final = (
 ADDRESS: Final = "a memory address, such as the result of id() or a default repr"
 KEPT: Final = (
     "state that remained from the first run in a global variable, a class attribute, a default "
-    "argument or a cache; create all state in the test function"
+    "argument or a cache; create all state in the test function, or pass reset=, with which the "
+    "first run only warms up"
 )
 
 _MINUTE: Final = 60
